@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Checks that the types of calls keep the members of the latest release, in their order.
 
-A member's position is its field number (src/node/calls/call_codec.h). `scripts/check` runs the
+A member's position is its field number (src/codec/codec.h). `scripts/check` runs the
 check. Running this file records the current members, which is a step of each release.
 """
 import glob

@@ -48,6 +48,7 @@ enum class Reason : std::uint8_t {
   hole,                 ///< The object exists, but no reachable store can supply its data.
   metadata_lost,        ///< The store is a copy that lacks the metadata of its locks and settings.
   condition_failed,     ///< The object is not in the state that a conditional write expects.
+  writes_lost,  ///< A failover may have lost writes, so the bucket refuses new ones for now.
 };
 
 /// Whether repeating the same call can succeed. Check `outcome()` before retrying a write.

@@ -10,7 +10,7 @@ namespace godwit {
 BOOST_DESCRIBE_ENUM(Reason, none, connection_refused, upstream_refused, insufficient_acks,
                     key_rejected, no_such_version, bucket_deleted, bucket_has_settings,
                     no_such_bucket, access_denied, wrong_endpoint, checksum_required, path_conflict,
-                    server_error, hole, metadata_lost, condition_failed)
+                    server_error, hole, metadata_lost, condition_failed, writes_lost)
 
 /// Returns the reason of an error that another godwit process has sent, given the reason's name.
 /// An unknown name, as from a newer release, yields `none`.

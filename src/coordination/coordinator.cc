@@ -57,6 +57,34 @@ void GroupState::promote(const std::string& store, MoveKind kind) {
   veto = {};
 }
 
+Duration FailbackCount::wait(Duration cooldown) const {
+  constexpr Duration kMaxWait = std::chrono::days(1);
+  Duration time = std::max<Duration>(cooldown, std::chrono::seconds(1));
+  for (std::uint32_t i = 0; i < relapses && time < kMaxWait; ++i)
+    time = std::min(2 * time, kMaxWait);
+  return time;
+}
+
+void GroupState::count_move(const MoveOptions& move, WallTime now) {
+  constexpr Duration kProbation = std::chrono::days(1);
+  const bool is_failover = move.kind == MoveKind::failover;
+  if (is_failover) {
+    const WallTime today = std::chrono::floor<std::chrono::days>(now);
+    failovers = {now, today, failovers.day == today ? failovers.that_day + 1 : 1};
+  }
+  if (is_failover || move.is_temporary) {
+    edit(primary).is_displaced = true;
+    const WallTime returned = std::exchange(failbacks.last, WallTime());
+    if (returned == WallTime()) return;
+    if (is_failover) ++failbacks.relapses;
+    if (now - returned >= kProbation) failbacks.relapses = 0;
+  } else if (move.automatic) {
+    failbacks.last = now;
+  } else {
+    cancel_failback();
+  }
+}
+
 void GroupState::cancel_failback() {
   for (MemberState& each : members) each.is_displaced = false;
   failbacks = {};

@@ -26,6 +26,9 @@ struct FailoverCount {
 struct FailbackCount {
   WallTime last{};             ///< 0 unless the current epoch began with an automatic failback
   std::uint32_t relapses = 0;  ///< consecutive failbacks that a failover followed within a day
+
+  /// Returns how long the configured primary must be in sync: `cooldown`, doubled for each relapse.
+  [[nodiscard]] Duration wait(Duration cooldown) const;
   bool operator==(const FailbackCount&) const = default;
 };
 
@@ -86,6 +89,9 @@ struct GroupState {
   /// Tells apart the deployments whose markers have the same names. 0 if the markers hold no state.
   WallTime created{};
   IncidentLog incidents = {};  ///< merged whatever the order of two states
+  // Only a group on the log has the remaining fields (log/nodes/README.md).
+  std::uint64_t log_epoch = 0;  ///< the number of the last epoch that any primary has begun
+  std::string wanted = {};      ///< the store that takes over once it has caught up
 
   [[nodiscard]] bool has(const std::string& store) const;
   /// Returns the member `store`. A store that is not listed counts as joining.
@@ -99,6 +105,9 @@ struct GroupState {
   /// Begins the next epoch, with the primary `store` and without a lease.
   /// REQUIRES: `store` is not the primary.
   void promote(const std::string& store, MoveKind kind);
+  /// Records what the move that is about to end this epoch means for the limits of failovers, and
+  /// for an automatic failback.
+  void count_move(const MoveOptions& move, WallTime now);
   /// Records that an operator has chosen the primary, so that no automatic failback follows.
   void cancel_failback();
   bool operator==(const GroupState&) const = default;

@@ -85,7 +85,9 @@ Json to_json(const GroupState& state) {
           {"inherits_commits", state.inherits_commits},
           {"forced_epoch", state.forced_epoch},
           {"may_lack_commits", state.may_lack_commits},
-          {"is_forced", state.is_forced}};
+          {"is_forced", state.is_forced},
+          {"log_epoch", state.log_epoch},
+          {"wanted", state.wanted}};
 }
 
 GroupState to_state(const Json& json) {
@@ -119,6 +121,8 @@ GroupState to_state(const Json& json) {
   json.at("forced_epoch").get_to(state.forced_epoch);
   json.at("may_lack_commits").get_to(state.may_lack_commits);
   json.at("is_forced").get_to(state.is_forced);
+  state.log_epoch = json.value("log_epoch", std::uint64_t{0});
+  state.wanted = json.value("wanted", "");
   for (const Json& each : json.at("incidents"))
     merge_incidents(state.incidents, {{to_incident(each)}});
   return state;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/checksum.h"
+#include "base/integer.h"
 #include "base/packing.h"
 #include "base/reason.h"
 #include "world/signal.h"
@@ -169,6 +170,19 @@ Error decode_error(std::string_view text) {
       .with(retry)
       .with_hint(std::move(hint))
       .with_service_code(std::move(service_code));
+}
+
+Result<void> check_protocols(std::string_view header, ProtocolRange own) {
+  const std::size_t dash = header.find('-');
+  const auto oldest = parse_integer<std::uint32_t>(header.substr(0, dash));
+  const auto newest = parse_integer<std::uint32_t>(header.substr(dash + 1));
+  if (oldest && newest && *oldest <= own.newest && own.oldest <= *newest) return {};
+  const std::string caller =
+      oldest && newest ? fmt::format("{} to {}", *oldest, *newest) : "names no version";
+  return fail(Error(Code::unsupported,
+                    fmt::format("the node supports protocol versions {} to {}, but its caller {}",
+                                own.oldest, own.newest, caller))
+                  .with_hint("upgrade the older node"));
 }
 
 bool matches_token(std::string_view presented, std::string_view tokens) {

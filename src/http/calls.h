@@ -31,6 +31,9 @@ struct ProtocolRange {
   bool operator==(const ProtocolRange&) const = default;
 };
 
+/// Checks a caller's `kProtocolHeader`. Errors: unsupported unless the range overlaps `own`.
+[[nodiscard]] Result<void> check_protocols(std::string_view header, ProtocolRange own);
+
 /// The address of a remote node and the credentials for calling it.
 struct Node {
   Endpoint endpoint;

@@ -283,7 +283,7 @@ Task<CloseReport> Attachment::finish_as_client(const Context& context) {
         co_await forward(brief, encode_call<node::calls::finish>(Duration::zero(), own_keys_), {});
   }
   if (!left) co_return fail(std::move(left).error().with_context("cannot confirm the copies"));
-  co_return *left ? node::codec::decode<CloseReport>(**left) : CloseReport();
+  co_return *left ? codec::decode<CloseReport>(**left) : CloseReport();
 }
 
 }  // namespace godwit::library

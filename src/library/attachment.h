@@ -93,7 +93,7 @@ class Attachment {
       }
       GODWIT_CO_TRY(const auto answer,
                     co_await forward(scope.context(), encode_call<function>(args...), streams));
-      if (answer) co_return node::codec::decode<node::ValueOf<function>>(*answer);
+      if (answer) co_return codec::decode<node::ValueOf<function>>(*answer);
     }
     node::Session& session = owner_->session();
     const node::StopScope scope(session.streaming_context({}, {}), streams.stop);

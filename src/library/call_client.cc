@@ -13,7 +13,7 @@
 namespace godwit::library {
 namespace {
 
-using node::codec::Frame;
+using codec::Frame;
 
 constexpr Duration kExtensionInterval = std::chrono::seconds(1);
 
@@ -52,17 +52,17 @@ Error refusal_of(const Link& link, unsigned status, const std::string& body) {
 Task<CallClient::Attempt> read_response(const Context& context, Body& body,
                                         const node::UpdateSink& emit) {
   while (true) {
-    GODWIT_CO_TRY(Frame frame, co_await Frame::read_from(body, node::codec::kMaxFrameSize));
+    GODWIT_CO_TRY(Frame frame, co_await Frame::read_from(body, codec::kMaxFrameSize));
     if (frame.kind == Frame::Kind::update) {
-      GODWIT_CO_TRY(auto update, node::codec::decode<node::CallUpdate>(frame.payload));
+      GODWIT_CO_TRY(auto update, codec::decode<node::CallUpdate>(frame.payload));
       if (emit) GODWIT_CO_CHECK(co_await emit(context, std::move(update)));
       continue;
     }
     std::array<std::byte, 1> end{};
     GODWIT_CO_CHECK(co_await body.read(end));  // makes the connection reusable
     if (frame.kind == Frame::Kind::value) co_return CallClient::Attempt{std::move(frame.payload)};
-    GODWIT_CO_TRY(auto error, node::codec::decode<std::optional<Error>>(frame.payload));
-    if (!error) co_return fail(node::codec::malformed());
+    GODWIT_CO_TRY(auto error, codec::decode<std::optional<Error>>(frame.payload));
+    if (!error) co_return fail(codec::malformed());
     co_return CallClient::Attempt{fail(*std::move(error)), frame.kind == Frame::Kind::declined};
   }
 }
@@ -132,7 +132,7 @@ asio::awaitable<CallClient::Attempt> CallClient::exchange(const Context& context
       .expect = http::Expect::continue_100,  // a declined call must not consume a stream
       .proxying = proxying_,
       .lane = lane};
-  request.headers.set(http::kArgumentsHeader, to_base64(as_bytes(node::codec::encode(header))));
+  request.headers.set(http::kArgumentsHeader, to_base64(as_bytes(codec::encode(header))));
   if (!token_.empty()) request.headers.set("Authorization", "Bearer " + token_);
   Result<http::Response> response = co_await http_->send(context, request);
   if (!response) co_return unanswered(std::move(response).error());

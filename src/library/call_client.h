@@ -57,7 +57,7 @@ class CallClient {
     Attempt asked = co_await exchange(context, link, encode_call<function>(args...), {},
                                       {.deadline = link.clock.reading}, http::Lane::control);
     GODWIT_CO_TRY(const std::string answer, std::move(asked.result));
-    co_return node::codec::decode<node::ValueOf<function>>(answer);
+    co_return codec::decode<node::ValueOf<function>>(answer);
   }
   /// REQUIRES: no attempt is running.
   [[nodiscard]] Task<void> close() { return http_->close(); }

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/checksum.h"
-#include "node/calls/call_codec.h"
+#include "codec/codec.h"
 #include "node/session/admin.h"
 
 namespace godwit::library {
@@ -18,7 +18,7 @@ constexpr Duration kLastCallsTimeout = std::chrono::seconds(2);
 /// Returns digests of the settings that decide where data is kept and which guarantees hold.
 /// Secrets and timeouts may differ between processes.
 std::map<std::string, std::string> shared_settings_of(const GroupConfig& config) {
-  using node::codec::encode;
+  using codec::encode;
   std::map<std::string, std::string> settings{
       {"name", config.name},
       {"topology", encode(config.topology)},

@@ -234,7 +234,7 @@ TEST_F(Sharing, a_write_is_rejected_if_it_is_late_or_meant_for_another_owner_or_
   EXPECT_FALSE(remove([](auto& clock, auto&) { clock.time -= 1h; }));
   EXPECT_FALSE(remove([](auto& clock, auto&) { ++clock.process; }));
   const auto rename = [](auto&, auto& call) { call.info.name = "shred"; };
-  const auto add_option = [](auto&, auto& call) { call.arguments += node::codec::encode(0, 0, 1); };
+  const auto add_option = [](auto&, auto& call) { call.arguments += codec::encode(0, 0, 1); };
   EXPECT_EQ(remove(rename).error().code(), Code::unsupported);
   EXPECT_EQ(remove(add_option).error().code(), Code::unsupported);
   EXPECT_EQ(get("k"), "1");

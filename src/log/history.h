@@ -48,6 +48,12 @@ class EpochEnds {
       (*messages.Add() = to_message(ends_[i])).set_time(times_[i]);
   }
 
+  [[nodiscard]] std::vector<format::Position> messages() const {
+    google::protobuf::RepeatedPtrField<format::Position> all;
+    write_to(all);
+    return {all.begin(), all.end()};
+  }
+
   [[nodiscard]] bool empty() const { return ends_.empty(); }
   /// Both functions return zeros for an empty log.
   [[nodiscard]] Position end() const { return empty() ? Position() : ends_.back(); }

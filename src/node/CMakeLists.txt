@@ -6,12 +6,12 @@ godwit_add_library(node
           stores/vault.cc stores/witness_opener.cc
           interface/callers.cc
           session/admin.cc session/objects.cc session/session.cc
-          calls/call_codec.cc calls/call_server.cc calls/calls.cc calls/combine.cc
-          log_core/log_archive.cc log_core/log_group.cc log_core/log_upkeep.cc
+          calls/call_server.cc calls/calls.cc calls/combine.cc
+          log_core/log_archive.cc log_core/log_group.cc log_core/log_nodes.cc log_core/log_upkeep.cc
           core/catalog_home.cc core/drain.cc core/failover_commands.cc core/inventory.cc
           core/membership.cc core/offline.cc core/open_group.cc core/parts.cc
           core/read_only_store.cc core/read_sources.cc core/settings.cc core/targets.cc
-  DEPS base json world kv kv_postgres http store store_schemes store_layers store_coding clock crdt
-       coordination transfer peers group log log_primary log_group primary repair objects
+  DEPS base json world kv kv_postgres http codec store store_schemes store_layers store_coding clock crdt
+       coordination transfer peers group log log_primary log_group log_nodes primary repair objects
   LINK nlohmann_json::nlohmann_json PkgConfig::PROTOBUF
   TESTS calls/call_codec_test.cc calls/combine_test.cc threads/event_pump_test.cc)

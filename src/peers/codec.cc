@@ -82,7 +82,7 @@ GODWIT_MAP_PART(GroupState, GroupState,
                 (epoch, primary, members, failovers, failover_is_paused, lease, changes, successor,
                  is_forced, inherits_commits, forced_epoch, may_lack_commits, failbacks, veto,
                  created),
-                /*not sent:*/ (incidents));
+                /*not sent:*/ (incidents, log_epoch, wanted));
 GODWIT_MAP(ClockReading, ClockReading, (process, time));
 GODWIT_MAP(FeedAck, FeedAck, (reader, position, sent));
 GODWIT_MAP(primary::Heartbeat, Heartbeat,

@@ -2,21 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "base/integer.h"
-
 namespace godwit::peers {
-
-Result<void> check_protocols(std::string_view header, http::ProtocolRange own) {
-  const std::size_t dash = header.find('-');
-  const auto oldest = parse_integer<std::uint32_t>(header.substr(0, dash));
-  const auto newest = parse_integer<std::uint32_t>(header.substr(dash + 1));
-  if (oldest && newest && *oldest <= own.newest && own.oldest <= *newest) return {};
-  const std::string caller =
-      oldest && newest ? fmt::format("{} to {}", *oldest, *newest) : "names no version";
-  return needs_upgrade(
-      fmt::format("the node supports protocol versions {} to {}, but its caller {}", own.oldest,
-                  own.newest, caller));
-}
 
 std::unexpected<Error> needs_upgrade(std::string message) {
   return fail(Error(Code::unsupported, std::move(message)).with_hint("upgrade the older node"));

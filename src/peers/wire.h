@@ -19,8 +19,6 @@ namespace godwit::peers {
 /// See docs/internals/protocol.md.
 inline constexpr http::ProtocolRange kProtocols{.oldest = 17, .newest = 17};
 
-/// Checks a caller's http::kProtocolHeader. Errors: unsupported unless the range overlaps `own`.
-[[nodiscard]] Result<void> check_protocols(std::string_view header, http::ProtocolRange own);
 /// Returns the error for a message or a call that only a newer release understands.
 [[nodiscard]] std::unexpected<Error> needs_upgrade(std::string message);
 

@@ -119,10 +119,10 @@ TEST(Wire, unknown_enum_value_is_substituted_or_rejected) {
 
 TEST(Wire, accepts_callers_whose_versions_overlap) {
   for (const char* const range : {"11-12", "12-13", "13-14", "11-20"}) {
-    EXPECT_TRUE(check_protocols(range, {12, 13})) << range;
+    EXPECT_TRUE(http::check_protocols(range, {12, 13})) << range;
   }
   for (const char* const range : {"11-11", "14-15", "", "-", "12-x"}) {
-    EXPECT_FALSE(check_protocols(range, {12, 13})) << range;
+    EXPECT_FALSE(http::check_protocols(range, {12, 13})) << range;
   }
 }
 

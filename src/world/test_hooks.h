@@ -14,7 +14,8 @@ enum class TestHook : std::uint8_t {
   lifecycle_day,  ///< the duration of a day in lifecycle rules
   max_events,     ///< the maximum number of undelivered event notifications
   ample_space,    ///< the free space above which a disk is never reported as nearly full
-  core,           ///< "log" runs each group of one store on the log (decision 85)
+  core,           ///< "log" runs each group with a primary on the log (decision 85)
+  loss_pause,     ///< how long a group on the log refuses writes after a loss
 };
 
 /// Returns the name of the hook's environment variable, or nullopt in a build without hooks.

@@ -403,7 +403,8 @@ std::unique_ptr<Store> Cluster::reach(const std::string& store, const std::strin
                             std::bind_front(replica::ensure_marker_names, names));
   const std::string& site = node_of(store).name;
   const bool is_local = site == host_of(options_, store) &&
-                        !options_.read_replicas.contains(store) && !options_.log_core;
+                        !options_.read_replicas.contains(store) &&
+                        (options_.nodes || !options_.log_core);
   if (!is_local && options_.link_rate > 0)
     reached =
         across_links(std::move(reached), network_.link(site, store), network_.link(store, site));
@@ -438,7 +439,7 @@ asio::awaitable<void> Cluster::start(Node& node) {
 asio::awaitable<void> Cluster::start_group(Node& node, GroupRunner& runner) {
   const Context context(*node.world);
   const std::string& name = runner.group_name;
-  if (options_.topology == Topology::primary_replica && !options_.log_core)
+  if (options_.topology == Topology::primary_replica && (options_.nodes || !options_.log_core))
     co_await open_coordinator(node, runner);
   runner.background = CancelSource();
   GroupSetup setup{.config = config_of(options_, node, name, members(node, name)),

@@ -84,8 +84,8 @@ class Cluster {
     /// Room for a few small bodies, so that some are spooled and some copies still download.
     Bytes max_kept_bytes = 10 * kKiB;
     Timeouts timeouts = short_timeouts();
-    /// If present, the group runs on the log. Its only store is `round_trip` from the node, and a
-    /// late write can take the whole `late_write_window`.
+    /// If present, the group runs on the log. The stores of a single node are `round_trip` away,
+    /// and a late write can take the whole `late_write_window`.
     std::optional<LogTuning> log_core = {};
     /// If set, wraps each store as the nodes see it.
     std::function<std::unique_ptr<Store>(const std::string& name, std::unique_ptr<Store>)> wrap =

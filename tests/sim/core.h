@@ -61,9 +61,11 @@ class SimGroup : public node::OpenGroup {
 struct LogTuning {
   Bytes max_inline_size = 0;
   std::size_t segments_per_checkpoint = 0;
+  Duration pause_after_loss{};
 };
 
-/// Like `open_group`, but for the log. REQUIRES: the group has a primary, and only local stores.
+/// Like `open_group`, but for the log. REQUIRES: the group has a primary, and one node serves
+/// all stores or each node one.
 [[nodiscard]] Task<std::unique_ptr<SimGroup>> open_log_group(const Context& context,
                                                              GroupSetup setup, LogTuning tuning);
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "codec/codec.h"
 #include "daemon/common/serve.h"
 #include "daemon/service/api.h"
 #include "daemon/service/audit.h"
@@ -15,7 +16,6 @@
 #include "daemon/service/shapes.h"
 #include "gateway/admission/download.h"
 #include "gateway/protocol/payload.h"
-#include "node/calls/call_codec.h"
 #include "node/session/objects.h"
 #include "objects/encryption.h"
 #include "objects/registry.h"
@@ -516,7 +516,7 @@ class LibraryExchange final : public http::Exchange {
   std::shared_ptr<WritePermit> permit() const override { return inner_.permit(); }
 
  private:
-  using Frame = node::codec::Frame;
+  using Frame = codec::Frame;
 
   static constexpr Bytes kMaxArguments = 256 * kKiB;
   /// These calls emit no updates, so each response is a single frame.

@@ -6,15 +6,15 @@
 #include "base/percent.h"
 #include "base/utf8.h"
 #include "base/version.h"
+#include "codec/codec.h"
 #include "gateway/protocol/request.h"
-#include "node/calls/call_codec.h"
 #include "world/tracer.h"
 
 namespace godwit::daemon::otlp {
 namespace {
 
-using node::codec::Field;
-using node::codec::IfZero;
+using codec::Field;
+using codec::IfZero;
 
 /// Builds a message field by field. Omits empty fields, as Protocol Buffers do.
 class Message {
@@ -40,7 +40,7 @@ class Message {
 
  private:
   Message& add(const Field& field) {
-    node::codec::append(encoded_, field, IfZero::omit);
+    codec::append(encoded_, field, IfZero::omit);
     return *this;
   }
 
@@ -138,7 +138,7 @@ std::string encode_spans(std::span<const RequestTrace> requests, const std::stri
 }
 
 Result<Rejection> decode_rejection(const std::string& response) {
-  return node::codec::decode<Rejection>(response);
+  return codec::decode<Rejection>(response);
 }
 
 }  // namespace godwit::daemon::otlp

@@ -76,7 +76,7 @@ AuditKind audit_kind_of(std::string_view method, std::string_view route) {
 /// Returns the first arguments of a call, or zeros if the call has failed to decode them too.
 template <class... T>
 std::tuple<T...> first_arguments(const std::string& encoded) {
-  node::codec::Decoder decoder(node::codec::Decoder::UnknownFields::skip, encoded.size());
+  codec::Decoder decoder(codec::Decoder::UnknownFields::skip, encoded.size());
   std::tuple<T...> values;
   std::apply([&](auto&... each) { decoder.read(encoded, each...); }, values);
   return decoder.result() ? values : std::tuple<T...>();

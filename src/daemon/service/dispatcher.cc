@@ -17,7 +17,7 @@ constexpr const char* kOriginHeader = "X-Godwit-Origin";
 using EncodedResult = std::pair<std::optional<Error>, std::string>;
 
 Result<std::string> result_in(const std::string& response) {
-  GODWIT_TRY(EncodedResult result, node::codec::decode<EncodedResult>(response));
+  GODWIT_TRY(EncodedResult result, codec::decode<EncodedResult>(response));
   if (result.first) return fail(*std::move(result.first));
   return std::move(result.second);
 }
@@ -29,7 +29,7 @@ struct CallRequest {
         head{.method = is_write ? "POST" : "GET",
              .target = fmt::format("{}{}", kShardCallPath, call.info.name),
              .peer = origin.address} {
-    head.headers.set(kOriginHeader, to_base64(as_bytes(node::codec::encode(origin))));
+    head.headers.set(kOriginHeader, to_base64(as_bytes(codec::encode(origin))));
     head.headers.set("X-Request-Id", origin.request_id);
     if (is_write) {
       body = std::move(call.arguments);
@@ -46,7 +46,7 @@ struct CallRequest {
     ViewBody bytes(as_bytes(body));
     GODWIT_CO_TRY(const http::Response response,
                   co_await open(tunnelled, body.empty() ? nullptr : &bytes));
-    auto text = co_await read_all(*response.body, node::codec::kMaxFrameSize);
+    auto text = co_await read_all(*response.body, codec::kMaxFrameSize);
     const Outcome outcome = is_write ? Outcome::unknown : Outcome::not_applied;
     if (!text) co_return fail(std::move(text).error().with(outcome));
     if (response.status == 200) co_return result_in(*text);
@@ -248,7 +248,7 @@ Task<std::string> run_received(const Call& request) {
   const Error forbidden(Code::unsupported, head.target + " cannot be forwarded to this node");
   if (!head.target.starts_with(kShardCallPath)) co_return fail(forbidden);
   GODWIT_CO_TRY(const RowHandler handler, find_row(head.target.substr(kShardCallPath.size())));
-  GODWIT_CO_TRY(CallOrigin origin, node::codec::decode<CallOrigin>(header(kOriginHeader)));
+  GODWIT_CO_TRY(CallOrigin origin, codec::decode<CallOrigin>(header(kOriginHeader)));
   const bool is_write = handler.info.kind == node::CallKind::write;
   // From another region, a group's node token authorizes only the calls that span nodes, and only
   // for that group. Such a call travels no further.
@@ -259,7 +259,7 @@ Task<std::string> run_received(const Call& request) {
   if (is_remote) origin.spans_nodes = false;
   std::string arguments = header(http::kArgumentsHeader);
   if (is_write && request.exchange.body_size() != 0U) {
-    GODWIT_CO_TRY(arguments, co_await request.exchange.read_body(node::codec::kMaxFrameSize));
+    GODWIT_CO_TRY(arguments, co_await request.exchange.read_body(codec::kMaxFrameSize));
   }
   if (handler.run == nullptr) {
     NodeCall call{request.service, origin};
@@ -353,8 +353,8 @@ asio::awaitable<std::string> answer_shard_call(const Call& request) {
       !request.via_group.empty() && head.method != "GET")
     log_forwarded(request, "POST " + head.target, result ? 200 : status_of(result.error().code()),
                   began);
-  co_return node::codec::encode(result ? EncodedResult(std::nullopt, *std::move(result))
-                                       : EncodedResult(result.error(), ""));
+  co_return codec::encode(result ? EncodedResult(std::nullopt, *std::move(result))
+                                 : EncodedResult(result.error(), ""));
 }
 
 asio::awaitable<void> respond_to_call(const Call& request) {

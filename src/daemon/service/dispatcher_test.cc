@@ -100,12 +100,12 @@ TEST_F(DispatcherTest, a_call_that_spans_nodes_ends_when_its_library_gives_up) {
 }
 
 TEST_F(DispatcherTest, a_call_that_a_closing_engine_refuses_is_left_to_another_daemon) {
-  using Frame = node::codec::Frame;
+  using Frame = codec::Frame;
   node::CallServer& server = host().library_calls();
   const auto answer = [&](const node::RunAtNodes& at_nodes) {
     const node::CallHeader header{.id = 1, .deadline = {.process = server.id()}};
     exchange_.request.headers.set(http::kArgumentsHeader,
-                                  to_base64(as_bytes(node::codec::encode(header))));
+                                  to_base64(as_bytes(codec::encode(header))));
     exchange_.body.emplace(Frame().bytes());
     EXPECT_TRUE(test::run_task(world_, server.serve(world_, exchange_, "review", {}, at_nodes)));
     return Frame::Kind{exchange_.response.at(0)};

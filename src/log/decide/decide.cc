@@ -8,6 +8,7 @@
 #include "log/decide/history.h"
 #include "replica/format/bucket_record.h"
 #include "replica/format/upload_state.h"
+#include "replica/format/version_attributes.h"
 #include "store/errors.h"
 #include "transfer/block_checksums.h"
 
@@ -180,7 +181,8 @@ void announce(Draft& draft, const ClientWrite& write, const Row& version) {
     Row event;
     event.set_table(format::EVENT);
     event.set_key(destination);
-    event.set_subkey(fmt::format("{:08X}{:016X}", position.epoch_number(), position.index()));
+    event.set_owner(draft.entry.bucket());
+    event.set_subkey(fmt::format("{:012X}{:016X}", position.epoch_number(), position.index()));
     event.set_value(pack(subscription, listed.key, listed.size, listed.etag,
                          label_of(version).to_text(), is_removal, draft.now));
     draft.put(std::move(event));
@@ -214,11 +216,34 @@ Result<Receipt> change_object(Draft& draft, const ClientWrite& write) {
   return receipt;
 }
 
+/// Returns the key of the object that an upload's state or an attribute's record describes, or "".
+Result<std::string> subject_of(const Rows& rows, const ClientWrite& write) {
+  const std::string& value = write.content.value();
+  if (write.key.starts_with(replica::kTagRecords))
+    return replica::AttributeRecord::decode(value).value_or(replica::AttributeRecord()).key;
+  if (!replica::is_upload_state(write.key)) return "";
+  GODWIT_TRY(const auto upload, find_upload(rows, replica::upload_id_in(write.key)));
+  return upload ? upload->key : replica::decode_upload(value).value_or(replica::UploadRecord()).key;
+}
+
+/// Returns format::Entry::bucket. A library's key space is one bucket, so its writes have none.
+Result<std::string> bucket_of(const Rows& rows, const ClientWrite& write) {
+  const std::string& key = write.key;
+  if (key.starts_with(std::string(catalog::kSystemKeys) + "keys/")) return ".";
+  for (const std::string& folder : {replica::bucket_key(""), replica::policy_key("/")}) {
+    if (key.starts_with(folder)) return key.substr(folder.size());
+  }
+  if (!write.options.bucket.empty()) return write.options.bucket;
+  const bool is_bucket = is_any<replica::CreateBucket, replica::DeleteBucket>(write.operation);
+  GODWIT_TRY(const std::string object, is_bucket ? key : subject_of(rows, write));
+  return object.contains('/') ? object.substr(0, object.find('/')) : "";
+}
+
 }  // namespace
 
 Result<Receipt> decide(Draft& draft, const ClientWrite& write) {
   GODWIT_CHECK(check_bucket(draft.rows, write.options));
-  draft.entry.set_bucket(write.options.bucket);
+  GODWIT_TRY(*draft.entry.mutable_bucket(), bucket_of(draft.rows, write));
   if (catalog::is_protection(write.key) ||
       is_any<replica::SetLock, replica::DeleteVersion, replica::CreateBucket,
              replica::DeleteBucket>(write.operation))
@@ -229,6 +254,16 @@ Result<Receipt> decide(Draft& draft, const ClientWrite& write) {
   if (is_any<replica::CreateBucket, replica::DeleteBucket>(write.operation))
     return change_bucket(draft, write);
   return change_object(draft, write);
+}
+
+Result<bool> continues_from_before(const Rows& rows, const format::Entry& entry,
+                                   std::uint64_t epoch) {
+  if (entry.kind() == format::Entry::PROTECTION ||
+      std::ranges::count(entry.rows(), format::OBJECT, &Row::table) == 0)
+    return false;
+  GODWIT_TRY(const OptionalRow bucket,
+             rows.find({format::RECORD, replica::bucket_key(entry.bucket())}));
+  return !bucket || bucket->changed_at().epoch_number() < epoch;
 }
 
 Result<group::Notice> notice_in(const Row& row) {

@@ -28,6 +28,11 @@ struct ClientWrite {
 /// Returns the notification in a row of EVENT. Errors: corrupted.
 [[nodiscard]] Result<group::Notice> notice_in(const format::Row& row);
 
+/// Returns true if `entry` changes an object of a bucket that is older than `epoch`. A protection
+/// does not count. Errors: those of `rows`.
+[[nodiscard]] Result<bool> continues_from_before(const Rows& rows, const format::Entry& entry,
+                                                 std::uint64_t epoch);
+
 using RowLookup = std::function<Result<OptionalRow>(const RowKey&)>;
 /// Returns the incarnation of the bucket of `key`, and its versioning and locks, as a text.
 /// Errors: those of `find`.

@@ -90,6 +90,10 @@ Task<void> LogOutbox::send_page(const Context& context, const std::string& desti
   constexpr std::size_t kPageSize = 256;
   constexpr std::size_t kConcurrentSends = 8;
   Queue& queue = queues_.at(destination);
+  if (!stores_.has_primary()) {
+    queue.backlog.waiting = 0;
+    co_return Result<void>();
+  }
   // An inherited entry announces a write only once it is committed.
   GODWIT_CO_TRY(const std::shared_ptr<Leader> leader, co_await stores_.leader(context));
   if (!leader->has_committed()) co_return fail(Code::unavailable, "the epoch has no commit yet");
@@ -102,26 +106,29 @@ Task<void> LogOutbox::send_page(const Context& context, const std::string& desti
   GODWIT_CO_TRY(const auto rows, co_await catalog.scan(context, prefix, first, kPageSize));
   if (rows.empty()) co_return Result<void>();
 
-  std::map<std::string, std::vector<group::Notice>> by_key;
+  std::map<std::string, std::vector<std::pair<group::Notice, const format::Row*>>> by_key;
   for (const format::Row& row : rows) {
-    GODWIT_CO_TRY(group::Notice notice, notice_in(row));
-    by_key[notice.version.key].push_back(std::move(notice));
+    GODWIT_CO_TRY(const group::Notice notice, notice_in(row));
+    by_key[notice.version.key].emplace_back(notice, &row);
   }
-  std::vector<std::string> delivered;
+  std::map<std::string, std::vector<RowKey>> delivered;  // by bucket
   const auto send_in_order = [&](std::size_t i) -> Task<void> {
-    for (const auto& notice : std::next(by_key.begin(), static_cast<std::ptrdiff_t>(i))->second) {
+    const auto& notices = std::next(by_key.begin(), static_cast<std::ptrdiff_t>(i))->second;
+    for (const auto& [notice, row] : notices) {
       GODWIT_CO_CHECK(co_await send(context, notice));
-      delivered.push_back(notice.sequence);
+      delivered[row->owner()].push_back(RowKey::of(*row));
     }
     co_return Result<void>();
   };
   const Result<void> sent =
       co_await for_each_index(context.world(), by_key.size(), kConcurrentSends, send_in_order);
-  GODWIT_CO_CHECK(co_await stores_.replica().write(context, [&](Draft& draft) -> Result<void> {
-    for (const std::string& sequence : delivered)
-      draft.erase({format::EVENT, destination, sequence});
-    return {};
-  }));
+  for (const auto& [bucket, notices] : delivered) {
+    GODWIT_CO_CHECK(co_await stores_.replica().write(context, [&](Draft& draft) -> Result<void> {
+      draft.entry.set_bucket(bucket);
+      for (const RowKey& notice : notices) draft.erase(notice);
+      return {};
+    }));
+  }
   queue.has_news = true;
   co_return sent;
 }

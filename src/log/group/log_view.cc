@@ -10,6 +10,7 @@ Task<std::vector<group::SystemRecord>> LogView::records(const Context& context,
                                                         const std::string& prefix) const {
   if (!catalog::kind_of(prefix).has_value_in_catalog)
     co_return fail(Code::invalid_argument, "the prefix does not select system records");
+  if (!stores_.has_primary()) GODWIT_CO_CHECK(check_complete());
   const RowKey first{format::RECORD, ""};
   GODWIT_CO_TRY(const auto rows,
                 co_await stores_.replica().catalog().scan(context, prefix, first, SIZE_MAX));
@@ -48,23 +49,26 @@ Task<std::vector<ObjectVersion>> LogView::versions_of(const Context& context,
 bool LogView::is_all_replicated() const {
   const Leader* const leader = stores_.current_leader();
   return leader != nullptr && std::ranges::all_of(leader->feeds(), [](const Feed& feed) {
-           return feed.backlog() == 0 && !feed.target().is_filling() &&
-                  feed.target().replica()->installer().refusals().empty();
+           return feed.backlog() == 0 && !feed.is_filling() && feed.target().report().refusals == 0;
          });
 }
 
 Task<bool> LogView::is_replicated(const Context& /*context*/, const std::string& key,
                                   HybridTime time, const std::string& /*label*/) const {
+  const auto holds_version = [&](const Feed& feed) {
+    const StoreReport report = feed.target().report();
+    return feed.complete_index() > 0 && !feed.is_filling() &&
+           (feed.backlog() == 0 || feed.target().state().applied_time >= time) &&
+           report.refusals == report.refused_keys.size() && !has_name(report.refused_keys, key);
+  };
   const Leader* const leader = stores_.current_leader();
-  co_return leader != nullptr&& std::ranges::all_of(leader->feeds(), [&](const Feed& feed) {
-    Replica* const target = feed.target().replica();
-    return feed.complete_index() > 0 && !feed.target().is_filling() &&
-           (feed.backlog() == 0 || target->journal().applied().time() >= time.value) &&
-           !target->installer().refusals().contains(key);
-  });
+  if (leader == nullptr) co_return false;
+  co_return std::ranges::all_of(leader->feeds(), holds_version);
 }
 
 Result<void> LogView::check_complete() const {
+  if (!stores_.has_primary() && stores_.replica().journal().received().empty())
+    return fail(Code::unavailable, "store '" + options().store + "' has not joined the group yet");
   if (!stores_.replica().importer().is_adopting()) return {};
   return fail(Code::unavailable, "store '" + options().store + "' is still being adopted");
 }

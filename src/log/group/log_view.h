@@ -5,7 +5,7 @@
 
 namespace godwit::log {
 
-/// Implements LocalView on the primary's catalog.
+/// Implements LocalView on the catalog of ReplicaSet::local.
 class LogView final : public group::LocalView {
  public:
   /// `stores` must outlive this object.
@@ -28,16 +28,14 @@ class LogView final : public group::LocalView {
                            const std::string& label) const override;
   const std::string& group_name() const override { return options().group; }
   bool keeps_versions() const override { return options().keeps_versions; }
-  bool has_several_stores() const override { return stores_.members().size() > 1; }
+  bool has_several_stores() const override { return stores_.peers().size() > 1; }
   bool has_primary() const override { return true; }
   bool has_single_writer() const override { return true; }
-  bool is_writer() const override { return true; }
+  bool is_writer() const override { return stores_.has_primary(); }
   Result<void> check_complete() const override;
 
  private:
-  [[nodiscard]] const ReplicaOptions& options() const {
-    return stores_.primary().options().replica;
-  }
+  [[nodiscard]] const ReplicaOptions& options() const { return stores_.local().options().replica; }
 
   ReplicaSet& stores_;
 };

@@ -55,6 +55,7 @@ PrimaryGroup::PrimaryGroup(World& world, GroupOptions options, FailureLog& failu
 
 Task<std::unique_ptr<PrimaryGroup>> PrimaryGroup::open(const Context& context,
                                                        std::vector<ReplicaSet::Setup> stores,
+                                                       const SetFactory& make_set,
                                                        const GroupOptions& options,
                                                        FailureLog& failures) {
   std::unique_ptr<PrimaryGroup> group(new PrimaryGroup(context.world(), options, failures));
@@ -64,9 +65,12 @@ Task<std::unique_ptr<PrimaryGroup>> PrimaryGroup::open(const Context& context,
     replica.installer.has_other_writers = options.detection.others_write;
     replica.on_delete = std::bind_front(&PrimaryGroup::judge_delete, group.get());
   }
-  GODWIT_CO_TRY(group->stores_,
-                co_await ReplicaSet::open(context, stores, options.stores, failures));
-  ReplicaSet& set = *group->stores_;
+  ReplicaSet& set = *(group->stores_ = make_set(stores));
+  if (const Result<void> started = co_await set.start(context); !started) {
+    const Context ended = context.with_timeout({});
+    co_await set.close(ended);
+    co_return fail(started.error());
+  }
   group->router_.emplace(set, options.read_preference, options.region);
   group->view_.emplace(set);
   group->outbox_.emplace(context.world(), set, failures);
@@ -118,7 +122,7 @@ void PrimaryGroup::on_move(const MoveReport& move) {
 
 /// Returns true if the store may have a newer object for `key` than the catalog, and that matters.
 bool PrimaryGroup::must_refresh(const std::string& key, bool wants_latest) const {
-  return catalog::kind_of(key).is_user_data &&
+  return catalog::kind_of(key).is_user_data && stores_->has_primary() &&
          (replica().importer().is_adopting() || (wants_latest && options_.detection.others_write));
 }
 
@@ -174,12 +178,18 @@ Task<Receipt> PrimaryGroup::write(const Context& context, Leader& leader, const 
   Receipt receipt;
   const auto decision = [&](Draft& draft) -> Result<void> {
     GODWIT_TRY(receipt, decide(draft, request));
-    return {};
+    const Result<void> admitted = leader.check_loss();
+    if (admitted) return admitted;
+    GODWIT_TRY(const bool is_at_risk,
+               continues_from_before(draft.rows, draft.entry, leader.record().last_loss()));
+    return is_at_risk ? admitted : Result<void>();
   };
   const Mode mode = options.mode.value_or(stores_->policy().mode);
   const Result<std::uint64_t> index =
       co_await leader.write(context, decision, std::move(bodies), mode);
   if (!index && index.error().outcome() != Outcome::applied) co_return fail(index.error());
+  if (Result<void> confirmed = co_await stores_->confirm(context, leader); !confirmed)
+    co_return fail(std::move(confirmed).error().with(Outcome::unknown));
   receipt.version.region = leader.primary().options().replica.region;
   for (const Feed& feed : leader.feeds()) {
     const bool has_entry = index && feed.complete_index() >= *index;
@@ -241,7 +251,7 @@ Result<RowFinder> PrimaryGroup::finder_of(const std::string& key) const {
 Task<Member*> PrimaryGroup::source_of(const Context& context, const ReadOptions& options) {
   if (options.from.empty()) {
     GODWIT_CO_CHECK(co_await stores_->await_readable(context));
-    co_return &stores_->primary();
+    co_return &stores_->local();
   }
   const Result<Member*> member = stores_->find(options.from);
   if (!member) co_return fail(Code::invalid_argument, member.error().message());
@@ -254,13 +264,12 @@ Task<Member*> PrimaryGroup::source_of(const Context& context, const ReadOptions&
 Task<group::ReadResult> PrimaryGroup::read(const Context& context, const RowFinder& find,
                                            const ReadOptions& options) {
   GODWIT_CO_TRY(const Member* const source, co_await source_of(context, options));
-  const std::vector<Member*> targets =
-      options.from.empty() ? router_->targets_for(options) : std::vector<Member*>();
-  const Member* server = source;
+  const std::vector<Peer*> targets =
+      options.from.empty() ? router_->targets_for(options) : std::vector<Peer*>();
+  const Peer* server = source;
   const BodyReader from_targets = [&](const format::Body& body) -> Task<GetResult> {
-    for (const Member* const target : targets) {
-      Result<GetResult> object =
-          co_await target->replica()->open_body(context, body, options.range);
+    for (Peer* const target : targets) {
+      Result<GetResult> object = co_await target->open_body(context, body, options.range);
       if (!object) continue;
       server = target;
       co_return object;
@@ -317,7 +326,7 @@ std::unique_ptr<Listing> PrimaryGroup::list(const ListOptions& range,
 GroupStatus PrimaryGroup::status() const {
   GroupStatus status = status_of(world_, *stores_);
   status.conflicts = conflicts_;
-  status.set_aside = set_aside_;
+  for (const auto& [epoch, count] : set_aside_) status.set_aside += count;
   for (const auto& [store, scanner] : scanners_) {
     status.left_out += scanner.omissions().left_out;
     status.unreadable += scanner.omissions().unreadable;
@@ -348,6 +357,9 @@ asio::awaitable<std::vector<StoreProbe>> PrimaryGroup::probe(const Context& cont
                                 probes[i]));
   }
   co_await probing.join();
+  for (const Peer* const store : stores_->peers()) {
+    if (store->is_remote()) probes.push_back({.store = store->name(), .asked = false});
+  }
   co_return probes;
 }
 
@@ -356,8 +368,7 @@ asio::awaitable<void> PrimaryGroup::scan_where_due(const Context& context) {
     if (!member->is_available() || member->is_filling() || !member->replica()->is_scan_due())
       continue;
     // Without all rows, a store would take its objects for another program's.
-    if (!co_await stores_->wait_until_current(context.with_timeout(kRecheckInterval), *member))
-      continue;
+    if (!stores_->is_current(*member)) continue;
     const MonoTime begun = world_.mono_now();
     const ScanReport report = co_await scanner_of(*member).scan(context);
     const bool is_complete = !report.error && report.failed == 0;
@@ -369,7 +380,7 @@ asio::awaitable<void> PrimaryGroup::scan_where_due(const Context& context) {
 }
 
 asio::awaitable<void> PrimaryGroup::maintain() {
-  MonoTime next_expiry = world_.mono_now() + stores_->primary().options().check_interval;
+  MonoTime next_expiry = world_.mono_now() + stores_->local().options().check_interval;
   do {
     while (!std::exchange(are_reviews_counted_, true))
       failures_.report({"count the review items", ""}, co_await count_review_items());
@@ -416,10 +427,13 @@ Task<void> PrimaryGroup::count_review_items() {
   constexpr std::size_t kMaxCount = 1000;
   const std::string all_keys;
   const RowKey first{format::REVIEW, ""};
-  GODWIT_CO_TRY(const auto items,
+  GODWIT_CO_TRY(auto items,
                 co_await replica().catalog().scan(background_, all_keys, first, kMaxCount));
-  set_aside_ = static_cast<std::uint64_t>(std::ranges::count_if(items, is_set_aside));
-  conflicts_ = items.size() - set_aside_;
+  if (!stores_->has_primary()) items.clear();  // Only one node reports them.
+  set_aside_.clear();
+  conflicts_ = 0;
+  for (const format::Row& item : items)
+    ++(is_set_aside(item) ? set_aside_[item.diverged_at().epoch_number()] : conflicts_);
   co_return Result<void>();
 }
 
@@ -458,12 +472,16 @@ Task<void> PrimaryGroup::expire() {
 }
 
 Task<void> PrimaryGroup::close() {
+  co_await close_within(kCloseTimeout);
+  co_return Result<void>();
+}
+
+asio::awaitable<void> PrimaryGroup::close_within(Duration patience) {
   stop_.cancel();
   co_await loops_.join();
-  const Context limited = Context(world_).with_timeout(kCloseTimeout);
+  const Context limited = Context(world_).with_timeout(patience);
   co_await scan_where_due(limited.with_timeout(kLastScanTimeout));
   co_await stores_->close(limited);
-  co_return Result<void>();
 }
 
 }  // namespace godwit::log

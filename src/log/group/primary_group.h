@@ -20,13 +20,17 @@ struct GroupOptions {
   Duration review_retention{};
 };
 
-/// A group with a primary, whose stores one process serves.
+/// Serves the clients of a group whose primary is a store of this process. In a process without the
+/// primary, the calls of clients fail with unavailable, and only the upkeep of the stores goes on.
 class PrimaryGroup final : public group::GroupInterface {
  public:
-  /// Sets the options of `stores` that follow from `options`. Errors: those of ReplicaSet::open.
+  using SetFactory = std::function<std::unique_ptr<ReplicaSet>(std::span<const ReplicaSet::Setup>)>;
+
+  /// Sets the options of `stores` that follow from `options`, and passes them to `make_set`.
+  /// `failures` must outlive the result. Errors: those of ReplicaSet::start.
   [[nodiscard]] static Task<std::unique_ptr<PrimaryGroup>> open(
-      const Context& context, std::vector<ReplicaSet::Setup> stores, const GroupOptions& options,
-      FailureLog& failures);
+      const Context& context, std::vector<ReplicaSet::Setup> stores, const SetFactory& make_set,
+      const GroupOptions& options, FailureLog& failures);
 
   Task<Receipt> apply(const Context& context, const std::string& key, replica::Operation operation,
                       const WriteParams& options) override;
@@ -46,14 +50,20 @@ class PrimaryGroup final : public group::GroupInterface {
   Events& events() override { return events_; }
   asio::awaitable<std::vector<StoreProbe>> probe(const Context& context) override;
   Task<void> close() override;
+  /// Like `close`, but leaves the remaining installs to the next process after `patience`.
+  [[nodiscard]] asio::awaitable<void> close_within(Duration patience);
 
   [[nodiscard]] World& world() const { return world_; }
   [[nodiscard]] ReplicaSet& stores() { return *stores_; }
-  /// Returns the replica of the present primary.
+  /// Returns the replica of ReplicaSet::local.
   [[nodiscard]] Replica& replica() const { return stores_->replica(); }
   /// REQUIRES: the store of `member` is open.
   [[nodiscard]] Scanner& scanner_of(const Member& member);
   [[nodiscard]] const GroupOptions& options() const { return options_; }
+  /// Returns the number of writes that await review, by the epoch in which their log has diverged.
+  [[nodiscard]] const std::map<std::uint64_t, std::uint64_t>& set_aside() const {
+    return set_aside_;
+  }
 
  private:
   PrimaryGroup(World& world, GroupOptions options, FailureLog& failures);
@@ -96,7 +106,7 @@ class PrimaryGroup final : public group::GroupInterface {
   Events events_;
   ReplicationMetrics metrics_;
   std::uint64_t conflicts_ = 0;
-  std::uint64_t set_aside_ = 0;
+  std::map<std::uint64_t, std::uint64_t> set_aside_;
   bool are_reviews_counted_ = false;
   ConditionVariable has_work_;
   CancelSource stop_;

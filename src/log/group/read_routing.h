@@ -14,7 +14,7 @@ class ReadRouter {
       : stores_(stores), preference_(preference), region_(std::move(region)) {}
 
   /// Returns the targets to ask before the primary, in order.
-  [[nodiscard]] std::vector<Member*> targets_for(const ReadOptions& options);
+  [[nodiscard]] std::vector<Peer*> targets_for(const ReadOptions& options);
   /// Returns true if the primary must not serve the body.
   [[nodiscard]] bool excludes_primary(const ReadOptions& options) const {
     return options.preference.value_or(preference_) == ReadPreference::secondary_only;

@@ -27,7 +27,7 @@ class Verifier {
  public:
   Verifier(const Context& context, ReplicaSet& stores, Member& store, const Comparison& comparison)
       : context_(context),
-        primary_(stores.primary()),
+        primary_(stores.local()),
         store_(store),
         comparison_(comparison),
         options_(comparison.options) {}

@@ -72,8 +72,8 @@ struct StagedBody {
   format::Location location;
   std::string inline_bytes = {};
   std::unique_ptr<StagedObject> object = {};  ///< null for an inline body
-  const Store* store = nullptr;
-  std::vector<StagedBody> copies = {};  ///< in the targets, until the entry is shipped
+  /// A target keeps its copy for the entry while the handle under the target's name exists.
+  std::map<std::string, std::shared_ptr<void>> copies = {};
 
   [[nodiscard]] bool is_inline() const { return location.has_spare_segment(); }
 };

@@ -241,7 +241,6 @@ class Catalog::Transaction {
     for (const Committed* const piece : pieces) {
       for (const format::Row& row : piece->entry.rows()) {
         format::StoredRow stored;
-        stored.set_bucket(piece->entry.bucket());
         *stored.mutable_row() = stamped(row, piece->entry);
         GODWIT_TRY(const OptionalRow old, replace(stored));
         if (old && old->has_body()) GODWIT_CHECK(assign_role(*old, nullptr, keys));
@@ -253,7 +252,11 @@ class Catalog::Transaction {
         if (row.has_body()) GODWIT_CHECK(assign_role(row, piece, keys));
       }
     }
-    const format::Entry& entry = pieces.back()->entry;
+    return {};
+  }
+
+  /// Records that all entries up to `entry` are applied.
+  [[nodiscard]] Result<void> pass(const format::Entry& entry) {
     set(kSequence, pack(entry.sequence()));
     if (entry.kind() == format::Entry::JUMP) return set_history(entry.history());
     format::Position end = entry.position();
@@ -413,13 +416,17 @@ Task<Usage> Catalog::usage(const Context& context, const std::string& prefix) {
 }
 
 Task<std::vector<std::string>> Catalog::apply(const Context& context,
-                                              std::span<const Committed* const> entries) {
+                                              std::span<const Committed* const> entries,
+                                              std::span<const Committed* const> passed) {
   std::vector<std::string> keys;
   GODWIT_CO_CHECK(co_await transact(context, [&](Transaction& transaction) -> Result<void> {
     for (std::size_t first = 0, end = 1; end <= entries.size(); ++end) {
       if (entries[end - 1]->entry.continues()) continue;
       GODWIT_CHECK(transaction.apply(entries.subspan(first, end - first), keys));
       first = end;
+    }
+    for (const Committed* const piece : passed) {
+      if (!piece->entry.continues()) GODWIT_CHECK(transaction.pass(piece->entry));
     }
     return {};
   }));

@@ -22,8 +22,8 @@
 //   l ID                    the location of a body
 //   p KEY \0 ID             a copy of the location, while the body is pending
 //   u PREFIX                the number and size of some rows; see `Catalog::usage`
-//   e EPOCH                 the last applied entry of an epoch
-//   n                       the sequence of the last applied entry
+//   e EPOCH                 the last entry of an epoch in the applied prefix of the log
+//   n                       the sequence of that prefix's last entry; a bucket can be further
 //   c                       the checkpoint that the catalog continues
 //   s                       the catalog's store, and the last run with this catalog
 //
@@ -127,10 +127,12 @@ class Catalog {
   [[nodiscard]] Task<catalog::Usage> usage(const Context& context, const std::string& prefix);
 
   /// Applies `entries` atomically and in order, without a sync. Returns the keys that have new work
-  /// for the installer. REQUIRES: `entries` ends with a last piece; a body is in at most one row
-  /// after each entry, and stays with its key.
+  /// for the installer. `passed` has the entries by which the applied prefix of the log grows.
+  /// REQUIRES: `entries` ends with a last piece; a body is in at most one row after each entry, and
+  /// stays with its key.
   [[nodiscard]] Task<std::vector<std::string>> apply(const Context& context,
-                                                     std::span<const Committed* const> entries);
+                                                     std::span<const Committed* const> entries,
+                                                     std::span<const Committed* const> passed);
 
   // For the installer and for reads.
 

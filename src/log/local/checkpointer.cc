@@ -10,6 +10,7 @@ constexpr std::size_t kSegmentsInObjects = 64;
 constexpr std::size_t kSegmentsInFiles = 16'384;
 constexpr Bytes kMaxGrowth = 16 * kMiB;
 constexpr Duration kRenewalInterval = std::chrono::hours(24);
+constexpr Duration kFirstRetry = std::chrono::seconds(10);
 constexpr int kMaxDeltas = 16;
 constexpr std::size_t kMinMergeLimit = 64'000;
 /// Bounds the memory for the keys of the deltas.
@@ -23,7 +24,8 @@ Bytes size_of(const format::Layer& layer) {
 
 Checkpointer::Checkpointer(World& world, Parts parts, const OpenedLog& log,
                            std::optional<std::size_t> interval)
-    : parts_(parts),
+    : world_(world),
+      parts_(parts),
       interval_(
           interval.value_or(parts.objects.has_files() ? kSegmentsInFiles : kSegmentsInObjects)),
       newest_(log.tail.checkpoint),
@@ -45,7 +47,8 @@ Journal::Growth Checkpointer::growth() const {
 }
 
 bool Checkpointer::is_due(Journal::Growth added) const {
-  return added.segments >= interval_ || added.bytes >= kMaxGrowth;
+  return added.segments >= interval_ || added.bytes >= kMaxGrowth ||
+         world_.mono_now() >= next_retry_;
 }
 
 void Checkpointer::notify() {
@@ -54,15 +57,14 @@ void Checkpointer::notify() {
 
 asio::awaitable<void> Checkpointer::run(Context context) {
   constexpr Duration kPauseAfterFailure = std::chrono::seconds(10);
-  World& world = context.world();
   while (context.check()) {
-    const bool renews = world.mono_now() >= next_renewal_;
+    const bool renews = world_.mono_now() >= next_renewal_;
     if (!renews && !is_due(growth())) {
-      std::ignore = co_await became_due_.wait(context, next_renewal_);
+      std::ignore = co_await became_due_.wait(context, std::min(next_renewal_, next_retry_));
       continue;
     }
     const Result<void> written = co_await (renews ? renew(context) : write_if_due(context));
-    if (renews && written) next_renewal_ = world.mono_now() + kRenewalInterval;
+    if (renews && written) next_renewal_ = world_.mono_now() + kRenewalInterval;
     parts_.failures.record({"write a checkpoint", parts_.objects.store().identity().url}, written);
     if (!written) std::ignore = co_await context.sleep(kPauseAfterFailure);
   }
@@ -238,6 +240,10 @@ Task<void> Checkpointer::finish(const Context& context, Attempt attempt, Remains
 
   const auto collected = co_await collect(context, parts_.objects, manifest, unfinished_);
   if (collected) fallback_ = *collected;
+  retry_pause_ =
+      collected ? Duration() : std::clamp(2 * retry_pause_, kFirstRetry, kRenewalInterval);
+  next_retry_ = collected ? MonoTime::max() : world_.mono_now() + retry_pause_;
+  became_due_.notify_all();
   // Unless the old fallback stays, the previous checkpoint should have become the fallback.
   has_lost_objects_ |=
       collected ? !fallback_ && !attempt.keeps_fallback : is_unusable(collected.error());

@@ -75,6 +75,7 @@ class Checkpointer {
   [[nodiscard]] Task<void> write_full(const Context& context, Remains remains = Remains::deleted);
   [[nodiscard]] Task<void> finish(const Context& context, Attempt attempt, Remains remains);
 
+  World& world_;
   const Parts parts_;
   const std::size_t interval_;
   format::Manifest newest_;
@@ -86,6 +87,9 @@ class Checkpointer {
   Journal::Growth covered_;    ///< by this process's checkpoints
   bool has_lost_objects_ = false;
   MonoTime next_renewal_;
+  /// Only a checkpoint deletes old parts, so a failed deletion makes one due in a quiet log.
+  MonoTime next_retry_ = MonoTime::max();
+  Duration retry_pause_{};
   KeyLocks writer_;
   ConditionVariable became_due_;
 };

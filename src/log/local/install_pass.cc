@@ -55,7 +55,11 @@ class Installer::Pass {
     const NameFacts recorded = gather_facts();
     const bool may_differ =
         installer_.options_.has_other_writers || next_install_step(recorded) == InstallStep::fetch;
-    is_seen_ = is_settled() && (is_installed(recorded) || !may_differ);
+    // A missing body may have been at the name all along, as in a prefilled target.
+    const bool drops_missing = find_body([](const Location& body) {
+                                 return body.is_missing() && body.role() == Location::OBSOLETE;
+                               }) != nullptr;
+    is_seen_ = is_settled() && !drops_missing && (is_installed(recorded) || !may_differ);
     while (true) {
       if (is_seen_ && !stranger_) GODWIT_CO_CHECK(co_await repair_damage());
       const NameFacts facts = gather_facts();

@@ -7,13 +7,14 @@
 namespace godwit::log {
 namespace {
 
-/// Calls `visit` with the ID of each body and each part that `entry` names.
-void visit_ids(const format::Entry& entry, auto visit) {
-  for (const format::Row& row : entry.rows()) {
-    if (!row.has_body()) continue;
-    visit(row.body().id());
-    for (const format::Body& part : row.body().parts()) visit(part.id());
-  }
+using State = NamedBodies::State;
+using States = NamedBodies::States;
+
+/// An inline body has its spare in `segment`.
+void keep(NamedBodies& named, StagedBody body, const Place& segment) {
+  if (body.is_inline()) *body.location.mutable_spare_segment() = to_message(segment);
+  const std::string id = body.body.id();
+  named.keep(id, std::move(body));
 }
 
 /// Returns the keys that `pieces` change only in order to describe this store's objects.
@@ -48,14 +49,21 @@ Task<void> Journal::start(const Context& context, const Remainder& remainder) {
   notes_ = remainder.notes;
   std::vector<const format::Entry*> entries;
   for (const Remainder::Piece& piece : remainder.pieces) entries.push_back(&piece.committed.entry);
-  GODWIT_CO_TRY(const States stored, co_await look_up(context, entries));
-  for (const auto& [place, committed] : remainder.pieces) {
-    name_bodies(committed.entry, stored, Named::State::awaited);
-    for (const format::Location& body : committed.staged) {
-      Named& named = named_.at(body.id());
-      if (named.state != Named::State::awaited) continue;
-      named.state = Named::State::staged;
-      named.staged.emplace().location = body;
+  GODWIT_CO_TRY(const States stored, co_await named_.look_up(context, entries));
+  for (const auto& [place, committed, is_applied] : remainder.pieces) {
+    if (is_applied) {
+      received_.extend(committed.entry);
+      ahead_[committed.entry.bucket()] = received_.end();
+      retire(pending_.emplace_back(Pending{place, {committed}}));
+      continue;
+    }
+    named_.add(committed.entry, stored, State::awaited);
+    for (const format::Location& location : committed.staged) {
+      if (!named_.awaits(location.id())) continue;
+      StagedBody body;
+      body.location = location;
+      named_.mark_staged(location.id(), State::awaited);
+      named_.keep(location.id(), std::move(body));
     }
     enqueue(place, committed.entry);
     pending_.back().is_inherited = true;
@@ -63,127 +71,108 @@ Task<void> Journal::start(const Context& context, const Remainder& remainder) {
   co_return Result<void>();
 }
 
-/// Returns the states of the bodies that `entries` name, as far as the applied rows have them. The
-/// result is current until the caller suspends.
-Task<Journal::States> Journal::look_up(const Context& context,
-                                       std::span<const format::Entry* const> entries) {
-  std::vector<std::string> ids;
-  for (const format::Entry* const entry : entries)
-    visit_ids(*entry, [&ids](const std::string& id) { ids.push_back(id); });
-  const auto find = [&ids](const CatalogRows& rows) -> Result<States> {
-    States states;
-    for (const std::string& id : ids) {
-      GODWIT_TRY(const auto body, rows.locate(id));
-      if (body && body->role() != format::Location::OBSOLETE)
-        states[id] = body->is_missing() ? Named::State::excused : Named::State::stored;
-    }
-    return states;
-  };
-  co_return co_await parts_.catalog.read_atomically(context, find);
-}
-
-void Journal::name_bodies(const format::Entry& entry, const States& stored,
-                          Named::State otherwise) {
-  visit_ids(entry, [&](const std::string& id) {
-    const auto [named, is_new] = named_.try_emplace(id);
-    const auto known = stored.find(id);
-    if (is_new) named->second.state = known != stored.end() ? known->second : otherwise;
-    named->second.last_sequence = entry.sequence();
-  });
-}
-
-BodyStatus Journal::status_of(const format::Row& row) const {
-  const auto is_held = [this](const format::Body& body) {
-    const Named::State state = named_.at(body.id()).state;
-    return state == Named::State::staged || state == Named::State::stored;
-  };
-  const format::Body& body = row.body();
-  if (!row.has_body() || is_held(body)) return BodyStatus::held;
-  if (named_.at(body.id()).state == Named::State::excused || row.is_body_optional())
-    return BodyStatus::excused;
-  const bool has_parts = !body.parts().empty() && std::ranges::all_of(body.parts(), is_held);
-  return has_parts ? BodyStatus::held : BodyStatus::awaited;
-}
-
 Result<void> Journal::append(Delivery delivery) {
-  GODWIT_ASSERT(completed_ == pending_.size());
-  return add(std::move(delivery), {}, Named::State::stored);
+  GODWIT_ASSERT(incomplete_.empty());
+  return add(std::move(delivery), {}, State::stored);
 }
 
 Task<void> Journal::receive(const Context& context, std::span<Delivery> deliveries) {
   std::vector<const format::Entry*> entries;
   for (const Delivery& delivery : deliveries) entries.push_back(&delivery.entry);
-  GODWIT_CO_TRY(const States stored, co_await look_up(context, entries));
+  GODWIT_CO_TRY(const States stored, co_await named_.look_up(context, entries));
   const bool restores = is_restoring(*entries.back());
   for (Delivery& delivery : deliveries)
-    GODWIT_CO_CHECK(add(std::move(delivery), stored, Named::State::awaited));
+    GODWIT_CO_CHECK(add(std::move(delivery), stored, State::awaited));
   if (restores) advance();
   notify();
   co_return Result<void>();
 }
 
 /// A body that `stored` omits, and that `delivery` does not bring, has the state `otherwise`.
-Result<void> Journal::add(Delivery delivery, const States& stored, Named::State otherwise) {
+Result<void> Journal::add(Delivery delivery, const States& stored, State otherwise) {
   if (const auto& ended = parts_.run.error()) return fail(Error(*ended).with(Outcome::not_applied));
   format::Entry& entry = delivery.entry;
   const bool is_first_piece = pending_.empty() || !pending_.back().last().continues();
   entry.set_sequence(last_sequence_ += is_first_piece ? 1 : 0);
-  name_bodies(entry, stored, otherwise);
+  named_.add(entry, stored, otherwise);
   std::vector<InlineBody> inline_bodies;
   for (const StagedBody& body : delivery.bodies) {
     if (body.is_inline()) inline_bodies.push_back({body.body.id(), body.inline_bytes});
-    const auto named = named_.find(body.body.id());
-    if (named != named_.end() && named->second.state == otherwise && !named->second.staged)
-      named->second.state = Named::State::staged;
+    named_.mark_staged(body.body.id(), otherwise);
   }
-  const bool is_complete = completed_ == pending_.size() && !is_restoring(entry) &&
+  const bool is_complete = !waits_for_earlier(entry) && !is_restoring(entry) &&
                            std::ranges::none_of(entry.rows(), [this](const format::Row& row) {
-                             return status_of(row) == BodyStatus::awaited;
+                             return named_.status_of(row) == BodyStatus::awaited;
                            });
-  entry.set_lacks_bodies(!is_complete);
+  entry.set_lacks_bodies(!is_complete || !incomplete_.empty());
   // The sequencer and the pieces bound the size of an entry, so only an ended run refuses one.
-  const Place place = parts_.run.add(entry, inline_bodies).value();
-  for (StagedBody& body : delivery.bodies) keep(std::move(body), place);
-  enqueue(place, std::move(entry));
-  if (is_complete) {
-    pending_.back().completed_in = place;
-    completed_ = pending_.size();
-    if (place <= parts_.run.durable()) on_run_progress();
+  Place place = parts_.run.add(entry, inline_bodies).value();
+  for (StagedBody& body : delivery.bodies) keep(named_, std::move(body), place);
+  if (!is_complete) {
+    enqueue(place, std::move(entry));
+    return {};
   }
+  received_.extend(entry);
+  Pending& pending = pending_.emplace_back(Pending{place});
+  pending.pieces.push_back({std::move(entry)});
+  if (pending.last().lacks_bodies()) {
+    format::Notes change;
+    (*change.mutable_complete_buckets())[pending.last().bucket()] = last_sequence_;
+    place = parts_.run.add(change).value();
+  }
+  add_step({place, {&pending}});
   return {};
 }
 
-/// Takes a body that has just become `staged`. Any other body is needless.
-void Journal::keep(StagedBody body, const Place& segment) {
-  if (body.is_inline()) *body.location.mutable_spare_segment() = to_message(segment);
-  const auto named = named_.find(body.body.id());
-  if (named != named_.end() && named->second.state == Named::State::staged &&
-      !named->second.staged) {
-    named->second.staged.emplace(std::move(body));
-  }
+bool Journal::waits_for_earlier(const format::Entry& entry) const {
+  if (incomplete_.empty()) return false;
+  return entry.bucket().empty() || incomplete_buckets_.contains("") ||
+         incomplete_buckets_.contains(entry.bucket());
 }
 
+void Journal::add_step(Step step) {
+  for (Pending* const entry : step.entries) entry->mark = Mark::complete;
+  const bool is_durable = step.noted_in <= parts_.run.durable();
+  steps_.push_back(std::move(step));
+  if (is_durable) on_run_progress();
+}
+
+/// Adds an incomplete entry, or a piece.
 void Journal::enqueue(Place place, format::Entry entry) {
   if (is_restoring(entry)) {
-    GODWIT_ASSERT(completed_ == 0);
+    GODWIT_ASSERT(steps_.empty() && entry.bucket().empty());
     committed_ = 0;  // The index can go back.
     for (std::size_t i = 1; i < pending_.size(); ++i)
       std::ranges::move(pending_[i].pieces, std::back_inserter(pending_.front().pieces));
     pending_.resize(std::min<std::size_t>(pending_.size(), 1));
+    incomplete_.clear();
+    incomplete_buckets_.clear();
+    ahead_.clear();
   }
   if (pending_.empty() || !is_restoring(entry)) pending_.push_back({place});
+  incomplete_.push_back(&pending_.back());
+  ++incomplete_buckets_[entry.bucket()];
   received_.extend(entry);
   pending_.back().pieces.push_back({std::move(entry)});
 }
 
-std::vector<format::Row> Journal::awaited_rows() const {
+std::vector<std::string> Journal::incomplete_streams() const {
+  if (incomplete_buckets_.contains("")) return {""};
+  const auto buckets = std::views::keys(incomplete_buckets_);
+  return {buckets.begin(), buckets.end()};
+}
+
+std::vector<format::Row> Journal::awaited_rows(const std::string& stream,
+                                               std::uint64_t index) const {
   std::vector<format::Row> awaited;
   std::set<RowId> replaced;
-  for (std::size_t i = pending_.size(); i > completed_; --i) {
-    for (const Committed& piece : std::views::reverse(pending_[i - 1].pieces)) {
+  for (const Pending* const pending : std::views::reverse(incomplete_)) {
+    const format::Entry& last = pending->last();
+    if (last.position().index() > index || (!stream.empty() && last.bucket() != stream)) continue;
+    for (const Committed& piece : std::views::reverse(pending->pieces)) {
       for (int change = piece.entry.rows_size(); change > 0; --change) {
         const format::Row& row = piece.entry.rows(change - 1);
-        if (replaced.insert(id_of(row)).second && status_of(row) == BodyStatus::awaited)
+        if (replaced.insert(id_of(row)).second && named_.status_of(row) == BodyStatus::awaited)
           awaited.push_back(stamped(row, piece.entry));
       }
     }
@@ -193,55 +182,80 @@ std::vector<format::Row> Journal::awaited_rows() const {
 }
 
 void Journal::add_body(StagedBody body) {
-  const auto named = named_.find(body.body.id());
   Result<Place> segment = Place();
-  if (named != named_.end() && named->second.state == Named::State::awaited) {
+  if (named_.awaits(body.body.id())) {
     const std::array bytes{InlineBody{body.body.id(), body.inline_bytes}};
     if (body.is_inline()) segment = parts_.run.add(format::Notes(), bytes);
-    if (segment) named->second.state = Named::State::staged;
+    if (segment) named_.mark_staged(body.body.id(), State::awaited);
   }
-  keep(std::move(body), segment.value_or(Place()));
-}
-
-void Journal::excuse(const std::string& id) {
-  const auto named = named_.find(id);
-  if (named != named_.end() && named->second.state == Named::State::awaited)
-    named->second.state = Named::State::excused;
+  keep(named_, std::move(body), segment.value_or(Place()));
 }
 
 void Journal::advance() {
-  std::vector<RowChange> changes;
+  const bool is_one_stream = incomplete_buckets_.contains("");
+  const auto stream_of = [is_one_stream](const Pending* pending) {
+    return is_one_stream ? std::string() : pending->last().bucket();
+  };
+  std::map<std::string, std::vector<RowChange>> streams;
   std::map<RowId, std::uint64_t> numbers;
-  for (std::size_t i = completed_; i < pending_.size(); ++i) {
-    changes.push_back({i + 1, 0});  // An entry may have no row.
-    for (const Committed& piece : pending_[i].pieces) {
+  for (const Pending* const pending : incomplete_) {
+    const std::uint64_t sequence = pending->last().sequence();
+    std::vector<RowChange>& changes = streams[stream_of(pending)];
+    changes.push_back({sequence, 0});  // An entry may have no row.
+    for (const Committed& piece : pending->pieces) {
       for (const format::Row& row : piece.entry.rows()) {
         const auto number = numbers.try_emplace(id_of(row), numbers.size() + 1).first;
-        changes.push_back({i + 1, number->second, status_of(row)});
+        changes.push_back({sequence, number->second, named_.status_of(row)});
       }
     }
   }
-  const std::size_t count = recovery_point(completed_, changes);
-  if (count == completed_) return;
+  std::map<std::string, std::uint64_t> points;
+  for (const auto& [stream, changes] : streams) points[stream] = recovery_point(0, changes);
+
+  Step step;
+  std::vector<Pending*> remaining;
   format::Notes change;
-  change.set_complete(pending_[count - 1].last().sequence());
+  for (Pending* const pending : incomplete_) {
+    const std::uint64_t sequence = pending->last().sequence();
+    const bool is_complete = sequence <= points.at(stream_of(pending));
+    (is_complete ? step.entries : remaining).push_back(pending);
+    if (is_complete && remaining.empty()) change.set_complete(sequence);
+    if (is_complete && !remaining.empty())
+      (*change.mutable_complete_buckets())[pending->last().bucket()] = sequence;
+  }
+  if (step.entries.empty()) return;
   const Result<Place> segment = parts_.run.add(change);
   if (!segment) return;  // `fault` has the error.
-  pending_[count - 1].completed_in = *segment;
-  completed_ = count;
-  on_run_progress();
+  step.noted_in = *segment;
+  incomplete_ = std::move(remaining);
+  incomplete_buckets_.clear();
+  for (const Pending* const pending : incomplete_) ++incomplete_buckets_[pending->last().bucket()];
+  add_step(std::move(step));
+  // The entries that an entry without a bucket has held back may now form streams of their own.
+  if (is_one_stream && !incomplete_buckets_.contains("")) advance();
 }
 
 void Journal::on_run_progress() {
-  for (std::size_t i = secured_; i < completed_; ++i) {
-    const std::optional<Place>& segment = pending_[i].completed_in;
-    if (!segment) continue;
-    if (*segment > parts_.run.durable()) break;
-    secured_ = i + 1;
-    complete_position_ = from_message(pending_[i].last().position());
+  for (; secured_steps_ < steps_.size(); ++secured_steps_) {
+    const Step& step = steps_[secured_steps_];
+    if (step.noted_in > parts_.run.durable()) break;
+    for (Pending* const entry : step.entries) {
+      entry->mark = Mark::secured;
+      if (entry != &pending_[secured_])
+        ahead_[entry->last().bucket()] = from_message(entry->last().position());
+      for (; secured_ < pending_.size() && pending_[secured_].mark >= Mark::secured; ++secured_)
+        complete_position_ = from_message(pending_[secured_].last().position());
+    }
   }
+  std::erase_if(ahead_, [this](const auto& bucket) { return bucket.second <= complete_position_; });
   if (count_applicable() > 0) has_work_.notify_all();
   notify();
+}
+
+Task<void> Journal::secure(const Context& context) {
+  if (secured_steps_ == steps_.size()) co_return Result<void>();
+  const Place last = steps_.back().noted_in;
+  co_return co_await wait_until(context, [&] { return parts_.run.durable() >= last; });
 }
 
 void Journal::notify() {
@@ -257,7 +271,7 @@ Task<void> Journal::flush(const Context& context) {
   parts_.run.set_lazy(false);
   advance();
   commit(kEverything);
-  const Result<void> flushed = co_await wait_until(context, [this] { return completed_ == 0; });
+  const Result<void> flushed = co_await wait_until(context, [this] { return steps_.empty(); });
   commit(0);
   co_return flushed;
 }
@@ -284,17 +298,14 @@ std::map<RowId, format::Row> Journal::unapplied_rows() const {
   return rows;
 }
 
-const StagedBody* Journal::find_staged(const std::string& id) const {
-  const auto named = named_.find(id);
-  return named != named_.end() && named->second.staged ? &*named->second.staged : nullptr;
-}
-
 const Error* Journal::fault() const { return apply_error_ ? &*apply_error_ : parts_.run.fault(); }
 
+/// Returns the number of steps that can be applied.
 std::size_t Journal::count_applicable() const {
   std::size_t count = 0;
-  for (std::size_t i = 0; i < secured_ && pending_[i].last().position().index() <= committed_; ++i)
-    count = pending_[i].completed_in ? i + 1 : count;
+  while (count < secured_steps_ &&
+         steps_[count].entries.back()->last().position().index() <= committed_)
+    ++count;
   return count;
 }
 
@@ -312,67 +323,47 @@ asio::awaitable<void> Journal::run(Context context) {
   }
 }
 
-/// Returns true if the first `count` pending entries can give a role to an obsolete body, which the
-/// installer may be releasing. A jump can, and so can a body whose first copy has failed.
-Task<bool> Journal::may_revive(const Context& context, std::size_t count) {
-  if (pending_.front().last().kind() == format::Entry::JUMP) co_return true;
-  std::vector<std::string> ids;
-  for (std::size_t i = 0; i < count; ++i) {
-    for (const Committed& piece : pending_[i].pieces) {
-      if (!piece.entry.is_received()) continue;
-      visit_ids(piece.entry, [&](const std::string& id) {
-        const Named& named = named_.at(id);
-        const bool is_inline = named.staged && named.staged->is_inline();
-        if (named.state != Named::State::stored && !is_inline) ids.push_back(id);
-      });
-    }
+/// Applies the first `steps`.
+Task<void> Journal::apply(const Context& context, std::size_t steps) {
+  std::vector<Pending*> entries;
+  for (std::size_t i = 0; i < steps; ++i)
+    std::ranges::copy(steps_[i].entries, std::back_inserter(entries));
+  std::vector<const Committed*> pieces;
+  for (const Pending* const pending : entries) {
+    for (const Committed& piece : pending->pieces) pieces.push_back(&piece);
   }
-  if (ids.empty()) co_return false;
-  co_return co_await parts_.catalog.read(context, [&ids](const CatalogRows& rows) -> Result<bool> {
-    for (const std::string& id : ids) {
-      GODWIT_TRY(const auto body, rows.locate(id));
-      if (body && body->role() == format::Location::OBSOLETE) return true;
-    }
-    return false;
-  });
-}
-
-/// Applies the first `count` pending entries.
-Task<void> Journal::apply(const Context& context, std::size_t count) {
   std::shared_ptr<void> pause;
-  GODWIT_CO_TRY(const bool revives, co_await may_revive(context, count));
-  if (revives) {
+  Result<bool> revives = entries.front()->last().kind() == format::Entry::JUMP;
+  if (!*revives) revives = co_await named_.may_revive(context, pieces);
+  GODWIT_CO_CHECK(revives);
+  if (*revives) {
     GODWIT_CO_TRY(pause, co_await parts_.installer.pause(context));
   }
-  std::vector<const Committed*> pieces;
-  for (std::size_t i = 0; i < count; ++i) {
-    for (Committed& piece : pending_[i].pieces) {
-      piece.staged.clear();
-      for (const format::Row& row : piece.entry.rows()) {
-        if (const StagedBody* const body = find_staged(row.body().id())) {
-          piece.staged.push_back(body->location);
-        } else if (!row.body().parts().empty() && status_of(row) != BodyStatus::held) {
-          piece.staged.emplace_back().set_id(row.body().id());  // The parts are no spare.
-        }
-      }
-      pieces.push_back(&piece);
-    }
+  for (Pending* const pending : entries) {
+    for (Committed& piece : pending->pieces) named_.add_locations(piece);
   }
-  const bool is_inherited = pending_.front().is_inherited;
-  GODWIT_CO_TRY(const auto keys, co_await parts_.catalog.apply(context, pieces));
+  std::ranges::sort(entries, {}, [](const Pending* each) { return each->last().sequence(); });
+  std::vector<const Committed*> passed;
+  auto next = entries.begin();
+  for (const Pending& pending : pending_) {
+    if (pending.mark != Mark::applied && (next == entries.end() || *next++ != &pending)) break;
+    for (const Committed& piece : pending.pieces) passed.push_back(&piece);
+  }
+  const bool is_inherited = entries.front()->is_inherited;
+  GODWIT_CO_TRY(const auto keys, co_await parts_.catalog.apply(context, pieces, passed));
   const std::set<std::string> imported = only_imported_keys(pieces);
-  for (; count > 0; --count, --secured_, --completed_) {
-    const Pending applied = std::move(pending_.front());
+  for (Pending* const entry : entries) {
+    for (const Committed& piece : entry->pieces) finish(piece);
+    retire(*entry);
+  }
+  steps_.erase(steps_.begin(), steps_.begin() + static_cast<std::ptrdiff_t>(steps));
+  secured_steps_ -= steps;
+  for (; !pending_.empty() && pending_.front().mark == Mark::applied; --secured_) {
+    const Place place = pending_.front().place;
+    for (const Committed& piece : pending_.front().pieces) applied_.extend(piece.entry);
+    applied_sequence_ = pending_.front().last().sequence();
     pending_.pop_front();
-    for (const Committed& piece : applied.pieces) finish(piece);
-    for (const Committed& piece : applied.pieces) {
-      visit_ids(piece.entry, [this](const std::string& id) {
-        const auto named = named_.find(id);
-        if (named != named_.end() && named->second.last_sequence <= applied_sequence_)
-          named_.erase(named);
-      });
-    }
-    if (pending_.empty() || pending_.front().place != applied.place) ++growth_.segments;
+    if (pending_.empty() || pending_.front().place != place) ++growth_.segments;
   }
   for (const std::string& key : keys) {
     imported.contains(key) ? parts_.installer.revisit(key) : parts_.installer.schedule(key);
@@ -384,24 +375,25 @@ Task<void> Journal::apply(const Context& context, std::size_t count) {
 
 /// Hands the bodies of an applied piece to the catalog.
 void Journal::finish(const Committed& piece) {
-  applied_.extend(piece.entry);
-  applied_sequence_ = piece.entry.sequence();
   growth_.bytes += piece.entry.ByteSizeLong();
   for (const format::Row& row : piece.entry.rows()) {
-    if (!row.has_body()) continue;
-    Named& named = named_.at(row.body().id());
-    // A body that has arrived during the transaction is not in the catalog.
-    const auto is_recorded = [&row](const format::Location& body) {
-      return body.id() == row.body().id() && has_place(body);
-    };
-    if (named.staged && std::ranges::none_of(piece.staged, is_recorded)) continue;
-    if (status_of(row) == BodyStatus::held) named.state = Named::State::stored;
-    if (!named.staged) continue;
-    growth_.bytes += named.staged->inline_bytes.size();
-    parts_.bodies.mark_applied(*std::move(named.staged));
-    named.staged.reset();
+    std::optional<StagedBody> applied = named_.release(row, piece);
+    if (!applied) continue;
+    growth_.bytes += applied->inline_bytes.size();
+    parts_.bodies.mark_applied(*std::move(applied));
   }
   entry_observer_(piece.entry);
+}
+
+/// Keeps only the position of an applied entry.
+void Journal::retire(Pending& entry) {
+  entry.mark = Mark::applied;
+  for (Committed& piece : entry.pieces) {
+    named_.forget(piece.entry, entry.last().sequence());
+    if (&entry == &pending_.front()) continue;  // The entry is about to go.
+    google::protobuf::RepeatedPtrField<format::Row>().Swap(piece.entry.mutable_rows());
+    piece.staged = {};
+  }
 }
 
 void Journal::describe(format::Manifest& manifest) const {

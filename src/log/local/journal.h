@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 
+#include "log/local/named_bodies.h"
 #include "log/local/opening.h"
 #include "log/local/stager.h"
 #include "log/recovery_point.h"
@@ -13,9 +14,12 @@
 // An entry passes three marks:
 //
 //   received   The entry is in the log. Its bodies may still be on their way.
-//   complete   The log says that the store has every body of the state after the entry. A body that
-//              a later entry replaces may never arrive, so not every entry becomes complete.
+//   complete   The log says that the store has every body of the bucket's state after the entry, or
+//              after a later one. A body that a later entry replaces may never arrive.
 //   applied    The entry is also committed, and the catalog shows it.
+//
+// Each bucket is a *stream* of its own, so one large body delays no other bucket. While an entry
+// without a bucket is incomplete, all entries form the stream "".
 //
 // No entry ever leaves the log. To undo entries, a store appends a *restoring* entry, which becomes
 // complete and is applied only together with them.
@@ -62,13 +66,16 @@ class Journal {
   /// pieces of an entry are in one call; `flush` precedes a restoring entry.
   [[nodiscard]] Task<void> receive(const Context& context, std::span<Delivery> deliveries);
 
-  /// Returns the rows of the received state whose bodies the store awaits, in the log's order.
-  [[nodiscard]] std::vector<format::Row> awaited_rows() const;
+  /// Returns the streams that have an incomplete entry.
+  [[nodiscard]] std::vector<std::string> incomplete_streams() const;
+  /// Returns the rows whose bodies the store awaits for the state of `stream` after the entry
+  /// `index`, in the log's order. The stream "" has all rows.
+  [[nodiscard]] std::vector<format::Row> awaited_rows(const std::string& stream = {},
+                                                      std::uint64_t index = kEverything) const;
   /// Adds an awaited body, and drops any other. Call `advance` after some bodies.
   void add_body(StagedBody body);
-  /// Lets the entries be applied without the body `id`, which is then missing. Call `advance` too.
-  void excuse(const std::string& id);
-  /// Makes the longest possible prefix complete. Takes time in proportion to the incomplete rows.
+  /// Completes the longest possible prefix of each stream. Takes time in proportion to the
+  /// incomplete rows.
   void advance();
 
   /// Lets the entries up to `index` be applied, and no others.
@@ -87,14 +94,20 @@ class Journal {
 
   /// Includes the entries that are not durable yet.
   [[nodiscard]] const EpochEnds& received() const { return received_; }
-  /// Returns the last entry that is durably complete.
+  /// Returns the entry up to which all entries are durably complete.
   [[nodiscard]] Position complete() const { return complete_position_; }
+  /// Returns the same position for each bucket that is further.
+  [[nodiscard]] const std::map<std::string, Position>& ahead() const { return ahead_; }
+  /// Waits until the entries that are complete now are so durably. Errors: also `fault`.
+  [[nodiscard]] Task<void> secure(const Context& context);
+  /// Returns the prefix of the log in which all entries are applied.
   [[nodiscard]] const EpochEnds& applied() const { return applied_; }
+  /// Returns the number of entries after that prefix.
   [[nodiscard]] std::size_t unapplied() const { return pending_.size(); }
   /// Returns the last change of each row in the unapplied entries, as the catalog would keep it.
   [[nodiscard]] std::map<RowId, format::Row> unapplied_rows() const;
-  /// Returns a body that the catalog does not know yet, or null.
-  [[nodiscard]] const StagedBody* find_staged(const std::string& id) const;
+  /// Returns the bodies of the unapplied entries. Call `advance` after excusing some.
+  [[nodiscard]] NamedBodies& bodies() { return named_; }
   /// Returns why the log or the catalog makes no progress, or null.
   [[nodiscard]] const Error* fault() const;
 
@@ -109,52 +122,51 @@ class Journal {
   [[nodiscard]] Growth growth() const { return growth_; }
 
  private:
-  /// An unapplied entry, or a restoring entry with the entries before it.
+  enum class Mark : std::uint8_t { received, complete, secured, applied };
+  /// An entry after the applied prefix, or a restoring entry with the entries before it.
   struct Pending {
-    Place place;  ///< of the first piece
-    std::vector<Committed> pieces = {};
-    std::optional<Place> completed_in = {};  ///< the segment that declares it complete
-    bool is_inherited =
-        false;  ///< An earlier process may have staged its bodies under their names.
+    Place place;                         ///< of the first piece
+    std::vector<Committed> pieces = {};  ///< without their rows, once applied
+    Mark mark = Mark::received;
+    /// An earlier process may have staged its bodies under their names.
+    bool is_inherited = false;
 
     [[nodiscard]] const format::Entry& last() const { return pieces.back().entry; }
   };
-
-  /// A body that an unapplied entry names.
-  struct Named {
-    enum class State : std::uint8_t { awaited, staged, stored, excused };
-    State state = State::awaited;
-    std::optional<StagedBody> staged = {};
-    std::uint64_t last_sequence = 0;  ///< of the last entry that names the body
+  /// The entries that have become complete together, and are applied together.
+  struct Step {
+    Place noted_in;
+    std::vector<Pending*> entries;
   };
-  using States = std::map<std::string, Named::State>;
 
-  [[nodiscard]] Task<States> look_up(const Context& context,
-                                     std::span<const format::Entry* const> entries);
-  void name_bodies(const format::Entry& entry, const States& stored, Named::State otherwise);
-  [[nodiscard]] BodyStatus status_of(const format::Row& row) const;
-  [[nodiscard]] Result<void> add(Delivery delivery, const States& stored, Named::State otherwise);
+  [[nodiscard]] Result<void> add(Delivery delivery, const NamedBodies::States& stored,
+                                 NamedBodies::State otherwise);
   void enqueue(Place place, format::Entry entry);
-  void keep(StagedBody body, const Place& segment);
+  [[nodiscard]] bool waits_for_earlier(const format::Entry& entry) const;
+  void add_step(Step step);
   void on_run_progress();
   void notify();
   [[nodiscard]] std::size_t count_applicable() const;
-  [[nodiscard]] Task<bool> may_revive(const Context& context, std::size_t count);
-  [[nodiscard]] Task<void> apply(const Context& context, std::size_t count);
+  [[nodiscard]] Task<void> apply(const Context& context, std::size_t steps);
   void finish(const Committed& piece);
+  void retire(Pending& entry);
 
   const Parts parts_;
   std::function<void(const format::Entry&)> entry_observer_ = [](const format::Entry&) {};
   std::function<void()> observer_ = [] {};
 
   std::deque<Pending> pending_;
-  std::size_t completed_ = 0;  ///< the number of pending entries up to the last complete one
-  std::size_t secured_ = 0;    ///< the same, as far as that is durable
+  std::size_t secured_ = 0;  ///< the number of pending entries up to `complete_position_`
+  std::vector<Pending*> incomplete_;
+  std::map<std::string, std::size_t> incomplete_buckets_;  ///< with the number of those entries
+  std::deque<Step> steps_;                                 ///< unapplied
+  std::size_t secured_steps_ = 0;
   std::uint64_t committed_ = 0;
-  std::map<std::string, Named> named_;  ///< by ID
+  NamedBodies named_{parts_.catalog};
 
   EpochEnds received_;
   Position complete_position_;
+  std::map<std::string, Position> ahead_;
   EpochEnds applied_;
   std::uint64_t last_sequence_ = 0;
   std::uint64_t applied_sequence_ = 0;

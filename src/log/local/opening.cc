@@ -42,7 +42,7 @@ Remainder entries_after(const Tail& tail, std::uint64_t applied) {
   std::erase_if(rest.pieces, [&whole](const Remainder::Piece& piece) {
     return !whole.contains(piece.committed.entry.sequence());
   });
-  for (auto& [place, committed] : rest.pieces) {
+  for (auto& [place, committed, is_applied] : rest.pieces) {
     for (const format::Row& row : committed.entry.rows()) {
       const auto found = inline_places.find(row.body().id());
       if (found == inline_places.end()) continue;
@@ -215,13 +215,19 @@ class Opening {
   }
 
   Task<void> apply_complete_entries(Remainder& rest) {
+    auto& buckets = *rest.notes.mutable_complete_buckets();
     std::vector<const Committed*> entries;
-    for (const Remainder::Piece& piece : rest.pieces) {
-      if (piece.committed.entry.sequence() <= rest.notes.complete())
-        entries.push_back(&piece.committed);
+    for (Remainder::Piece& piece : rest.pieces) {
+      const format::Entry& entry = piece.committed.entry;
+      piece.is_applied =
+          entry.sequence() <= std::max(rest.notes.complete(), buckets[entry.bucket()]);
+      if (piece.is_applied) entries.push_back(&piece.committed);
     }
-    GODWIT_CO_CHECK(co_await catalog_.apply(context_, entries));
-    rest.pieces.erase(rest.pieces.begin(), rest.pieces.begin() + std::ssize(entries));
+    const auto gap = std::ranges::find(rest.pieces, false, &Remainder::Piece::is_applied);
+    const auto passed = static_cast<std::size_t>(gap - rest.pieces.begin());
+    GODWIT_CO_CHECK(co_await catalog_.apply(context_, entries, std::span(entries).first(passed)));
+    rest.pieces.erase(rest.pieces.begin(), gap);
+    buckets.clear();  // The segments with these notes stay as long as their entries.
     co_return Result<void>();
   }
 

@@ -21,9 +21,10 @@ enum class CatalogOrigin : std::uint8_t {
 struct Remainder {
   struct Piece {
     Place place;
-    Committed committed;  ///< with its inline bodies
+    Committed committed;      ///< with its inline bodies
+    bool is_applied = false;  ///< Its bucket is ahead of the others.
   };
-  std::vector<Piece> pieces = {};  ///< of the entries after the last complete one
+  std::vector<Piece> pieces = {};  ///< from the first incomplete entry on
   format::Notes notes = {};
   std::uint64_t last_sequence = 0;  ///< also counts an entry that lacks its last piece
 };

@@ -410,7 +410,7 @@ Task<GetResult> Replica::open_body(const Context& context, const format::Body& b
                                    const std::optional<ByteRange>& range) {
   for (std::string missing_at;;) {
     std::optional<Location> location;
-    if (const StagedBody* const staged = journal_->find_staged(body.id())) {
+    if (const StagedBody* const staged = journal_->bodies().find_staged(body.id())) {
       location = staged->location;
     } else {
       GODWIT_CO_TRY(location, co_await catalog_.locate(context, body.id()));

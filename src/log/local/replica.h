@@ -108,7 +108,6 @@ class Replica {
 
   [[nodiscard]] Catalog& catalog() { return catalog_; }
   [[nodiscard]] Installer& installer() { return *installer_; }
-  [[nodiscard]] bool is_staging() const { return uploads_ > 0; }
   [[nodiscard]] Store& store() { return resources_.store; }
   [[nodiscard]] Run& run() { return *run_; }
   [[nodiscard]] Stager& stager() { return *stager_; }

@@ -31,7 +31,6 @@ Task<StagedBody> Stager::stage(const Context& context, const Destination& to,
                                transfer::PrefetchedBody& bytes) {
   const bool is_inline = stays_inline(to.key, bytes);
   StagedBody staged;
-  staged.store = &parts_.store;
   staged.body.set_id(to.id);
   staged.location.set_id(to.id);
   staged.location.set_key(to.key);

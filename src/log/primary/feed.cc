@@ -1,6 +1,5 @@
 #include "log/primary/feed.h"
 
-#include "log/decide/attributes.h"
 #include "world/for_each.h"
 
 namespace godwit::log {
@@ -9,32 +8,79 @@ namespace {
 using namespace std::chrono_literals;
 
 /// A target that is further behind jumps.
-constexpr Bytes kMaxUnsentBytes = 64 * kMiB;
-constexpr std::size_t kConcurrentCopies = 32;
+constexpr Bytes kMaxQueuedBytes = 64 * kMiB;
+/// A short message keeps a narrow link from delaying the next entry.
+constexpr Bytes kMessageSize = 256 * kKiB;
+constexpr std::size_t kMaxMessagesInFlight = 32;
+/// How long a commit waits for an entry to travel with.
+constexpr Duration kNewsDelay = 10ms;
 constexpr Duration kSampleInterval = 100ms;
 constexpr std::size_t kMaxSamples = 10'000;
 /// A target whose lag has once been this short counts as caught up.
 constexpr Duration kCaughtUp = 2s;
 
-Bytes memory_of(const Delivery& delivery) {
-  constexpr Bytes kOverhead = kKiB;
-  Bytes size = kOverhead + delivery.entry.ByteSizeLong();
-  for (const StagedBody& body : delivery.bodies) size += body.inline_bytes.size();
+Bytes size_of(const Shipment& shipment) {
+  Bytes size = shipment.entry.ByteSizeLong();
+  for (const Shipment::Inline& body : shipment.bodies) size += body.bytes.size();
   return size;
 }
 
+/// Stands between an upload's stream and the target, and notices a target that takes no data.
+class UploadWatch final : public Body {
+ public:
+  UploadWatch(World& world, transfer::PrefetchedBody& bytes, Duration patience)
+      : world_(world), bytes_(bytes), patience_(patience), taken_(bytes.begun.size()) {
+    if (!bytes.is_whole) source_ = std::exchange(bytes.rest.body, this);
+  }
+  ~UploadWatch() override {
+    if (source_ != nullptr) bytes_.rest.body = source_;
+  }
+
+  Task<std::size_t> read(MutableByteSpan into) override {
+    idle_since_.reset();  // A slow client is not the target's fault.
+    Result<std::size_t> count = co_await source_->read(into);
+    idle_since_ = world_.mono_now();
+    taken_ += count.value_or(0);
+    co_return count;
+  }
+
+  [[nodiscard]] bool has_stalled() const {
+    // The target may still be sending its buffers to a distant store.
+    constexpr Bytes kMaxBuffered = 64 * kMiB;
+    constexpr Bytes kMinBytesPerSecond = 256 * kKiB;
+    const std::chrono::seconds sending(std::min(taken_, kMaxBuffered) / kMinBytesPerSecond);
+    return idle_since_ && world_.mono_now() - *idle_since_ >= patience_ + sending;
+  }
+
+  asio::awaitable<void> cancel_if_stalled(Context context, CancelSource& upload) {
+    while (co_await context.sleep(1s)) {
+      if (has_stalled()) upload.cancel();
+    }
+  }
+
+ private:
+  World& world_;
+  transfer::PrefetchedBody& bytes_;
+  const Duration patience_;
+  Body* source_ = nullptr;
+  Bytes taken_;
+  std::optional<MonoTime> idle_since_ = world_.mono_now();
+};
+
 }  // namespace
 
-Feed::Feed(World& world, Parts parts, const Term& term)
+Feed::Feed(World& world, Parts parts, const Term& term, const Position& previous)
     : world_(world),
       parts_(std::move(parts)),
       term_(term),
       epoch_(term.first.epoch),
+      before_queue_(previous),
       last_index_(term.first.index),
       samples_{{last_index_, world.mono_now()}},
       last_progress_(world.mono_now()) {}
 
 void Feed::ship(const format::Entry& entry, std::span<StagedBody> bodies) {
+  constexpr Bytes kOverhead = kKiB;
   const MonoTime now = world_.mono_now();
   last_index_ = entry.position().index();
   if (samples_.empty()) last_progress_ = now;
@@ -42,55 +88,112 @@ void Feed::ship(const format::Entry& entry, std::span<StagedBody> bodies) {
       (now - samples_.back().time >= kSampleInterval && samples_.size() < kMaxSamples))
     samples_.push_back({last_index_, now});
 
-  Delivery& delivery = unsent_.emplace_back(Delivery{entry});
-  delivery.entry.set_is_received(true);
+  Queued& queued = queue_.emplace_back(Queued{{entry}});
+  queued.shipment.entry.set_is_received(true);
   for (StagedBody& body : bodies) {
-    const auto own = std::ranges::find(body.copies, &parts_.target.store(), &StagedBody::store);
-    if (own != body.copies.end()) {
-      delivery.bodies.push_back(std::move(*own));
+    if (auto own = body.copies.extract(target().name())) {
+      queued.copies.push_back(std::move(own.mapped()));
     } else if (body.is_inline()) {
-      delivery.bodies.push_back({body.body, body.etag, body.location, body.inline_bytes});
+      queued.shipment.bodies.push_back({body.location, body.inline_bytes});
     }
   }
-  unsent_bytes_ += memory_of(delivery);
-  if (!expected_ || unsent_bytes_ > kMaxUnsentBytes) drop_unsent();
+  queued_bytes_ += queued.memory = kOverhead + size_of(queued.shipment);
+  if (phase_ != Phase::away) note_wants(queued);
+  if (changed_during_jump_) {
+    for (const format::Row& row : entry.rows())
+      (*changed_during_jump_)[id_of(row)] = stamped(row, entry);
+  }
+  while (queued_bytes_ > kMaxQueuedBytes) drop_oldest();
   changed_.notify_all();
 }
 
-void Feed::drop_unsent() {
-  unsent_.clear();
-  unsent_bytes_ = 0;
-  expected_.reset();
+void Feed::drop_oldest() {
+  before_queue_ = from_message(queue_.front().shipment.entry.position());
+  queued_bytes_ -= queue_.front().memory;
+  queue_.pop_front();
+  if (sent_) sent_ = *sent_ > 0 ? std::optional(*sent_ - 1) : std::nullopt;
+}
+
+/// An entry that brings its bodies matters only because it may replace a wanted body.
+void Feed::note_wants(const Queued& queued) {
+  const format::Entry& entry = queued.shipment.entry;
+  const bool brings_body = !queued.copies.empty() || !queued.shipment.bodies.empty();
+  if (brings_body && !wants_.contains(entry.bucket())) return;
+  Wants& wants = wants_[entry.bucket()];
+  wants.last_index = entry.position().index();
+  for (const format::Row& row : entry.rows()) {
+    if (row.has_body() && !row.is_body_optional()) {
+      wants.bodies[id_of(row)] = {wants.last_index, owner_of(row), row.body().id()};
+    } else {
+      wants.bodies.erase(id_of(row));
+    }
+  }
+  if (wants.goal == 0) renew_goals(/*renews_all=*/false);
+}
+
+/// Replaces the goals that the target has reached by the shipped state. The goal "" stands for all
+/// buckets, whose goals are therefore renewed together if the target has missed one.
+void Feed::renew_goals(bool renews_all) {
+  if (renews_all && !wants_.empty()) wants_[""].last_index = last_index_;
+  for (auto& [bucket, wants] : wants_) {
+    if (wants.goal > 0 && !has(wants.goal, bucket) && !renews_all) continue;
+    std::erase_if(wants.bodies, [&](const auto& each) { return has(each.second.index, bucket); });
+    std::vector<std::shared_ptr<void>> pins;
+    for (const auto& [row, body] : wants.bodies)
+      pins.push_back(primary().installer().pin(body.key, body.id));
+    wants.pins = std::move(pins);
+    wants.goal = wants.last_index;
+    if (!wants.bodies.empty() || renews_all) report_news();
+  }
+  std::erase_if(wants_, [this](const auto& each) { return has(each.second.goal, each.first); });
+}
+
+void Feed::report_news() {
+  if (news_due_ != kNoDeadline) return;
+  news_due_ = world_.mono_now() + kNewsDelay;
+  changed_.notify_all();
 }
 
 void Feed::update(std::uint64_t commit, bool is_awaited) {
-  commit_ = commit;
-  if (!parts_.target.is_available()) session_.cancel();
-  if (phase_ == Phase::away && parts_.target.is_available()) changed_.notify_all();
-  if (parts_.target.replica() == nullptr) return;
-  if (const Position complete = journal().complete();
-      complete.epoch == epoch_ && complete.index > complete_index_) {
-    complete_index_ = complete.index;
+  if (std::exchange(commit_, commit) != commit) report_news();
+  if (!std::exchange(is_awaited_, is_awaited) && is_awaited) {
+    news_due_ = world_.mono_now();
+    changed_.notify_all();
+  }
+  if (!target().is_available()) presence_.cancel();
+  if (phase_ == Phase::away && target().is_available()) changed_.notify_all();
+  const FollowerState before = std::exchange(state_, target().state());
+  if (state_.fetched != before.fetched || state_.ahead != before.ahead)
+    last_progress_ = world_.mono_now();
+  if (state_.complete.epoch == epoch_ && state_.complete.index > complete_index_) {
+    complete_index_ = state_.complete.index;
     last_progress_ = world_.mono_now();
     while (samples_.size() > 1 && samples_[1].index <= complete_index_ + 1) samples_.pop_front();
     if (complete_index_ >= last_index_) samples_.clear();
   }
   if (phase_ <= Phase::joining) return;
-  journal().commit(commit);
-  parts_.target.replica()->run().set_lazy(!is_awaited);
-  if (is_stuck_for(parts_.target.options().sync_timeout)) {
+  if (state_.session != SessionId{epoch_, sessions_}) session_.cancel();
+  while (sent_ > 0U && queue_.front().shipment.entry.position().index() <= complete_index_)
+    drop_oldest();
+  renew_goals(state_.missed_goals != before.missed_goals);
+  if (is_stuck_for(target().options().sync_timeout)) {
     phase_ = Phase::catching_up;
   } else if (complete_index_ > 0 && lag() <= kCaughtUp) {
     phase_ = Phase::in_sync;
   }
 }
 
+bool Feed::has(std::uint64_t index, const std::string& bucket) const {
+  if (complete_index_ >= index) return true;
+  const auto ahead = state_.ahead.find(bucket);
+  return ahead != state_.ahead.end() && ahead->second.epoch == epoch_ &&
+         ahead->second.index >= index;
+}
+
 std::uint64_t Feed::backlog() const {
-  if (complete_index_ > 0 || parts_.target.replica() == nullptr)
-    return complete_index_ > 0 ? last_index_ - complete_index_ : 1;
-  const Position complete = journal().complete();
-  const EpochEnds& history = primary().journal().received();
-  return last_index_ - (history.contains(complete) ? complete.index : 0);
+  if (complete_index_ > 0) return last_index_ - complete_index_;
+  const bool is_related = primary().journal().received().contains(state_.complete);
+  return is_related ? last_index_ - state_.complete.index : last_index_ - term_.first.index + 1;
 }
 
 Duration Feed::lag() const {
@@ -102,14 +205,18 @@ bool Feed::is_stuck_for(Duration time) const {
 }
 
 bool Feed::is_in_sync() const {
-  return phase_ == Phase::in_sync && parts_.target.is_available() && !is_distrusted();
+  return phase_ == Phase::in_sync && target().is_available() && !is_distrusted();
+}
+
+bool Feed::is_catching_up() const {
+  return phase_ == Phase::catching_up && target().is_available() && !is_filling() &&
+         lag() > kCaughtUp && !is_stuck_for(kCaughtUp);
 }
 
 bool Feed::is_promising() const {
-  const Member& target = parts_.target;
-  const bool has_returned = phase_ == Phase::away;
-  return (target.is_available() || target.is_opening()) &&
-         (has_returned || !is_stuck_for(target.options().sync_timeout));
+  const bool has_returned = phase_ == Phase::away && presence_.token().cancelled();
+  return (target().is_available() || target().is_opening()) &&
+         (has_returned || !is_stuck_for(target().options().sync_timeout));
 }
 
 void Feed::distrust() {
@@ -117,251 +224,203 @@ void Feed::distrust() {
   parts_.on_change();
 }
 
-Task<StagedBody> Feed::stage(const Context& context, const Destination& to,
-                             transfer::PrefetchedBody& bytes) {
-  const CancelScope while_following(context, session_.token());
-  GODWIT_CO_TRY(StagedBody body,
-                co_await parts_.target.replica()->stage(while_following.context(), to, bytes));
-  counts_.bytes += body.body.size();
-  co_return body;
+Task<std::shared_ptr<void>> Feed::stage(const Context& context, const Destination& to,
+                                        transfer::PrefetchedBody& bytes) {
+  const Staging body{epoch_, next_ticket_++, to.key, to.metadata, to.id, to.is_current};
+  tickets_.insert(body.ticket);
+  std::shared_ptr<void> handle(this, [ticket = body.ticket](Feed* feed) {
+    feed->tickets_.erase(ticket);
+    feed->report_news();
+  });
+  const CancelScope while_present(context, presence_.token());
+  CancelSource has_ended(while_present.context().cancel());
+  const Context watched = context.with_cancel(has_ended.token());
+  UploadWatch watch(world_, bytes, target().options().sync_timeout);
+  TaskGroup watching(world_.executor());
+  watching.spawn(watch.cancel_if_stalled(watched, has_ended));
+  ++uploads_;
+  const Result<void> staged = co_await target().target().stage(watched, body, bytes);
+  --uploads_;
+  has_ended.cancel();
+  co_await watching.join();
+  if (!staged && watch.has_stalled())
+    co_return fail(Code::timed_out, "the target has taken no data for `sync_timeout`");
+  GODWIT_CO_CHECK(staged);
+  co_return handle;
 }
 
 asio::awaitable<void> Feed::run(Context context) {
-  const auto is_available = [this] { return parts_.target.is_available(); };
-  while (co_await changed_.wait_until(context, is_available) && context.check()) {
-    session_ = CancelSource(context.cancel());
+  TaskGroup adoption(world_.executor());
+  adoption.spawn(await_adoption(context));
+  presence_.cancel();
+  const auto is_available = [this] { return target().is_available(); };
+  for (Duration pause{}; co_await changed_.wait_until(context, is_available) && context.check();) {
+    const MonoTime begun = world_.mono_now();
+    if (presence_.token().cancelled()) {
+      presence_ = CancelSource(context.cancel());
+      last_progress_ = begun;
+    }
+    session_ = CancelSource(presence_.token());
     phase_ = Phase::joining;
-    has_joined_ = true;
-    last_progress_ = world_.mono_now();
     const Result<void> followed = co_await follow(context.with_cancel(session_.token()));
     phase_ = Phase::away;
-    journal().commit(0);
+    sent_.reset();
+    jump_.clear();
+    wants_.clear();
     parts_.on_change();
-    parts_.failures.report({"replicate", parts_.target.name()}, followed);
-    if (!followed && !session_.token().cancelled()) std::ignore = co_await context.sleep(1s);
+    parts_.failures.report({"replicate", target().name()}, followed);
+    // One lost message must not delay the commits, and a lasting error must not cause a storm.
+    pause = world_.mono_now() - begun > 1s ? 0ms : std::clamp<Duration>(2 * pause, 20ms, 1s);
+    std::ignore = co_await context.sleep(pause);
   }
-  parts_.failures.forget(parts_.target.name());
-  drop_unsent();
+  co_await adoption.join();
+  parts_.failures.forget(target().name());
+  queue_.clear();
 }
 
-/// Returns success if the target has to jump.
+asio::awaitable<void> Feed::await_adoption(Context context) {
+  if (!co_await primary().importer().wait_until_adopted(context) || !context.check()) co_return;
+  adopted_ = last_index_;
+  report_news();
+}
+
+/// Runs one session. Returns success if the target has to jump.
 Task<void> Feed::follow(const Context& context) {
-  GODWIT_CO_TRY(const bool has_promised, co_await parts_.target.promise(context, epoch_));
-  if (!has_promised) {
+  const Join join{{epoch_, ++sessions_}, primary().importer().is_adopting()};
+  GODWIT_CO_TRY(const LogState log, co_await target().target().join(context, join));
+  if (log.promised != epoch_) {
     parts_.on_superseded();
     co_return fail(Code::unavailable, "the store has seen a later epoch");
   }
-  if (journal().received().empty() || primary().importer().is_adopting()) {
-    format::Notes change;
-    change.set_is_filling(true);
-    // A store that has joined before an adoption has all rows, but few of the bodies.
-    if (!parts_.target.is_filling()) GODWIT_CO_CHECK(journal().note(change));
+  // The store may have been restored.
+  complete_index_ = log.complete.epoch == epoch_ ? log.complete.index : 0;
+  if (samples_.empty() && complete_index_ < last_index_)
+    samples_.push_back({complete_index_ + 1, last_progress_ = world_.mono_now()});
+  const Position end = log.received().end();
+  if (end == before_queue_ || (end.epoch == epoch_ && end > before_queue_)) {
+    sent_ = end.index - before_queue_.index;
+    for (const Queued& queued : queue_) note_wants(queued);
+    renew_goals(/*renews_all=*/true);
+  } else {
+    GODWIT_CO_CHECK(co_await jump(context));
   }
-  if (expected_ != journal().received().end()) GODWIT_CO_CHECK(co_await jump(context));
   phase_ = Phase::catching_up;
-  last_progress_ = world_.mono_now();
-  has_new_entries_ = true;
+  messages_ = 0;
+  news_due_ = world_.mono_now();
   parts_.on_change();
-
-  TaskGroup helpers(world_.executor());
-  helpers.spawn(copy_bodies(context));
-  helpers.spawn(watch_filling(context));
-  const Result<void> sent = co_await send_entries(context);
-  session_.cancel();
-  co_await helpers.join();
-  co_return sent;
+  co_return co_await send_messages(context);
 }
 
 // Rows change during the comparison, so the entries of that period complete the result.
 Task<void> Feed::jump(const Context& context) {
-  GODWIT_CO_CHECK(co_await journal().flush(context));
-  drop_unsent();
-  expected_.emplace();
-  RowMap later = primary().journal().unapplied_rows();
-  auto differences = co_await compare_rows(context, primary(), *parts_.target.replica());
-  Result<void> result =
-      differences ? co_await hand_over(context, differences->replaced) : fail(differences.error());
-  if (result && !expected_)
-    result = fail(Code::throttled, "the primary writes too fast for a jump");
-  for (const Delivery& delivery : unsent_) {
-    for (const format::Row& row : delivery.entry.rows())
-      later[id_of(row)] = stamped(row, delivery.entry);
-  }
-  drop_unsent();
+  changed_during_jump_ = primary().journal().unapplied_rows();
+  const RowPage header{.session = {epoch_, sessions_},
+                       .history = primary().journal().received().messages(),
+                       .last_unproven = term_.last_unproven,
+                       .replays = term_.replays};
+  auto differences = co_await compare_rows(context, primary(), target().target(), header,
+                                           [this] { last_progress_ = world_.mono_now(); });
+  const Result<void> result =
+      differences ? co_await hand_over(context, differences->set_aside) : fail(differences.error());
+  RowMap rows = *std::exchange(changed_during_jump_, std::nullopt);
   GODWIT_CO_CHECK(result);
 
-  if (!differences->replaced.empty()) world_.mark("a jump replaces rows");
-  later.merge(differences->changes);
+  if (differences->replaces_rows) world_.mark("a jump replaces rows");
+  rows.merge(differences->changes);
+  while (!queue_.empty()) drop_oldest();
   const EpochEnds& history = primary().journal().received();
-  expected_ = history.end();
-  std::vector<Delivery> pieces = jump_to(history, std::move(later));
-  GODWIT_CO_CHECK(co_await journal().receive(context, pieces));
-  if (!parts_.target.is_filling()) co_return Result<void>();
-  for (const format::Row& row : journal().awaited_rows()) {
-    if (is_committed(row)) journal().excuse(row.body().id());
+  before_queue_ = history.end();
+  sent_ = 0;
+  wants_.clear();
+  const bool is_filling = target().state().is_filling;
+  for (Delivery& piece : jump_to(history, std::move(rows))) {
+    Queued queued{{std::move(piece.entry)}};
+    if (!is_filling) note_wants(queued);
+    jump_.push_back(std::move(queued.shipment));
   }
-  journal().advance();
+  renew_goals(/*renews_all=*/true);
   co_return Result<void>();
 }
 
 /// Appends the rows that keep the target's diverged writes. The jump includes those rows, so the
 /// bodies stay where they are, and the other stores fetch them later.
-Task<void> Feed::hand_over(const Context& context, std::span<const format::Row> replaced) {
-  GODWIT_CO_TRY(const auto theirs, co_await parts_.target.read_record(context));
-  const EpochEnds& history = primary().journal().received();
-  const EpochEnds common = history.common_with(journal().received());
-  const auto has_body = [](const format::Row& row) { return row.has_body(); };
-  if (common.empty() && std::ranges::any_of(replaced, has_body)) {
-    co_return fail(Error(Code::precondition_failed, "the store's log is unrelated to the primary's")
-                       .with_hint("empty the store whose data is not wanted, and its catalog"));
-  }
-  const std::uint64_t last_unproven =
-      std::max(term_.last_unproven, theirs ? theirs->last_unproven() : 0);
-  const Divergence divergence{common, !common.empty() && last_unproven <= common.end().epoch.number,
-                              term_.replays};
-  std::vector<format::Row> rows;
-  for (const format::Row& row : replaced) {
-    if (history.contains(from_message(row.changed_at()))) continue;
-    if (OptionalRow kept = set_aside(row, divergence)) rows.push_back(*std::move(kept));
-  }
-  GODWIT_CO_CHECK(co_await bind_to_buckets(context, *parts_.target.replica(), rows));
-  if (!rows.empty()) world_.mark("a target's diverged writes are set aside");
+Task<void> Feed::hand_over(const Context& context, std::span<const format::Row> items) {
+  constexpr std::size_t kConcurrentItems = 32;
+  if (items.empty()) co_return Result<void>();
+  world_.mark("a target's diverged writes are set aside");
   const auto add = [&](std::size_t i) -> Task<void> {
     GODWIT_CO_TRY(const auto body,
-                  co_await primary().catalog().locate(context, rows[i].body().id()));
+                  co_await primary().catalog().locate(context, items[i].body().id()));
     if (body) co_return Result<void>();  // A body is in at most one row.
-    co_return co_await primary().sequencer().submit(
-        context, [&row = rows[i]](Draft& draft) { return put_if_absent(draft, row); });
+    co_return co_await parts_.primary.keep_for_review(context, items[i]);
   };
-  GODWIT_CO_CHECK(co_await for_each_index(world_, rows.size(), kConcurrentCopies, add));
+  GODWIT_CO_CHECK(co_await for_each_index(world_, items.size(), kConcurrentItems, add));
   // The jump ends the divergence, so a crash must not lose these rows afterwards.
-  Journal& own = primary().journal();
-  const Position last = own.received().end();
-  co_return co_await own.wait_until(context,
-                                    [&] { return rows.empty() || own.complete() >= last; });
+  co_return co_await primary().journal().secure(context);
 }
 
-bool Feed::is_committed(const format::Row& row) const {
-  const Position change = from_message(row.changed_at());
-  return change.epoch != epoch_ || change.index <= commit_;
+bool Feed::has_room() const {
+  return in_flight_ < kMaxMessagesInFlight && bytes_in_flight_ < window_;
 }
 
-Task<void> Feed::send_entries(const Context& context) {
-  constexpr Bytes kBatchSize = 4 * kMiB;
-  const auto has_work = [this] { return !unsent_.empty() || !expected_; };
-  while (true) {
-    GODWIT_CO_CHECK(co_await changed_.wait_until(context, has_work));
-    while (!parts_.target.replica()->run().admit()) GODWIT_CO_CHECK(co_await context.sleep(50ms));
-    GODWIT_CO_CHECK(context.check());
-    if (!expected_) co_return Result<void>();
-    std::vector<Delivery> batch;
-    for (Bytes size = 0; size < kBatchSize && !unsent_.empty(); unsent_.pop_front()) {
-      const Bytes memory = memory_of(batch.emplace_back(std::move(unsent_.front())));
-      size += memory;
-      unsent_bytes_ -= memory;
-      expected_ = from_message(batch.back().entry.position());
+Task<void> Feed::send_messages(const Context& context) {
+  Result<void> outcome;
+  TaskGroup calls(world_.executor());
+  while (context.check() && sent_) {
+    const bool has_entries = !jump_.empty() || *sent_ < queue_.size();
+    if (has_room() && (has_entries || news_due_ <= world_.mono_now())) {
+      calls.spawn(send(context, next_message(), outcome));
+    } else {
+      std::ignore = co_await changed_.wait(context, has_room() ? news_due_ : kNoDeadline);
     }
-    if (batch.empty()) continue;
-    GODWIT_CO_CHECK(co_await journal().receive(context, batch));
-    has_new_entries_ = true;
-    received_.notify_all();
   }
+  session_.cancel();
+  co_await calls.join();
+  co_return outcome;
 }
 
-asio::awaitable<void> Feed::copy_bodies(Context context) {
-  while (co_await received_.wait_until(context, [this] { return has_new_entries_; }) &&
-         context.check()) {
-    has_new_entries_ = false;
-    const std::vector<format::Row> goal = journal().awaited_rows();
-    std::vector<std::shared_ptr<void>> pins;
-    for (const format::Row& row : goal)
-      pins.push_back(primary().installer().pin(owner_of(row), row.body().id()));
-    MonoTime next_advance = world_.mono_now() + 2 * kSampleInterval;
-    Result<void> outcome;
-    const auto copy = [&](std::size_t i) -> Task<void> {
-      const Result<void> copied = co_await copy_body(context, goal[i]);
-      if (copied) pins[i].reset();
-      if (!copied && gives_up(goal[i], copied.error())) journal().excuse(goal[i].body().id());
-      copied ? void(last_progress_ = world_.mono_now()) : void(outcome = copied);
-      if (world_.mono_now() >= next_advance) {
-        journal().advance();
-        next_advance = world_.mono_now() + 2 * kSampleInterval;
-      }
-      co_return context.check();
-    };
-    std::ignore = co_await for_each_index(world_, goal.size(), kConcurrentCopies, copy);
-    journal().advance();
-    parts_.failures.record({"copy objects", parts_.target.name()}, outcome);
-    if (outcome) failed_copies_.clear();
-    if (outcome) continue;
-    has_new_entries_ = true;
-    std::ignore = co_await context.sleep(outcome.error().code() == Code::not_found ? 100ms : 1s);
+Append Feed::next_message() {
+  Append message{.session = {epoch_, sessions_},
+                 .number = ++messages_,
+                 .commit = commit_,
+                 .is_awaited = is_awaited_,
+                 .adopted = adopted_,
+                 .next_ticket = next_ticket_,
+                 .live_tickets = {tickets_.begin(), tickets_.end()}};
+  for (const auto& [bucket, wants] : wants_) message.goals[bucket] = wants.goal;
+  news_due_ = kNoDeadline;
+  if (!jump_.empty()) {
+    message.entries.push_back(std::move(jump_.front()));
+    jump_.pop_front();
+    return message;
   }
+  for (Bytes size = 0; size < std::min(kMessageSize, window_ / 2) && *sent_ < queue_.size();
+       ++*sent_) {
+    message.entries.push_back(queue_[*sent_].shipment);
+    size += queue_[*sent_].memory;
+  }
+  return message;
 }
 
-Task<void> Feed::copy_body(const Context& context, const format::Row& row) {
-  ++counts_.attempts;
-  Member& target = parts_.target;
-  const format::Body& body = row.body();
-  Result<GetResult> found = co_await target.others().open(context, body, std::nullopt);
-  // The primary's verdict counts, so that a store that never returns cannot block the commits.
-  if (!found) found = co_await primary().open_body(context, body, std::nullopt);
-  GODWIT_CO_TRY(const GetResult source, std::move(found));
-  const bool fits_one_put = body.size() <= target.store().capabilities().max_put_size;
-  // A copy that is repeated makes no progress, however many bytes it moves.
-  const bool is_first = !failed_copies_.contains(body.id());
-  ObservedBody observed(*source.body, [&] {
-    if (is_first) last_progress_ = world_.mono_now();
-  });
-  const transfer::Incoming incoming{.body = &observed,
-                                    .size = body.size(),
-                                    .s3_etag = true,
-                                    .may_buffer = body.size() <= kMiB || !fits_one_put};
-  GODWIT_CO_TRY(transfer::PrefetchedBody bytes, co_await transfer::prefetch_body(incoming));
-  const Metadata metadata = metadata_of(row.attributes());
-  const Destination to{row.key(), metadata, body.id(), row.table() == format::OBJECT};
-  GODWIT_CO_TRY(StagedBody staged, co_await target.replica()->stage(context, to, bytes));
-  counts_.bytes += body.size();
-  journal().add_body(std::move(staged));
-  co_return Result<void>();
-}
-
-/// Returns true if the body of `row` becomes a hole, because its copies keep failing while both
-/// stores work. The target's installer keeps trying.
-bool Feed::gives_up(const format::Row& row, const Error& error) {
-  constexpr int kMaxAttempts = 8;
-  const Code code = error.code();
-  int& failures = failed_copies_[row.body().id()];
-  if (code == Code::no_space || code == Code::throttled || code == Code::cancelled) return false;
-  for (Member* const member : {&parts_.primary, &parts_.target}) {
-    if (!member->is_available()) return false;
-    if (code != Code::not_found) member->check_soon();
-  }
-  return ++failures >= kMaxAttempts && is_committed(row);
-}
-
-/// Ends the initial sync once the target has every body that any store has.
-asio::awaitable<void> Feed::watch_filling(Context context) {
-  Replica& replica = *parts_.target.replica();
-  if (!parts_.target.is_filling() || !co_await primary().importer().wait_until_adopted(context))
-    co_return;
-  const Position adopted{epoch_, last_index_};
-  const std::string counter(kMissingUsage);
-  for (Duration pause = 10ms; co_await context.sleep(pause);
-       pause = std::min<Duration>(2 * pause, 1s)) {
-    const bool has_rows = journal().applied().contains(adopted);
-    const Result<catalog::Usage> missing = co_await replica.catalog().usage(context, counter);
-    if (!missing) continue;
-    missing_ = *missing;
-    const auto lost = std::ranges::count_if(replica.installer().refusals(), [](const auto& each) {
-      return each.second.error.code() == Code::corrupted;
-    });
-    if (!has_rows || std::cmp_greater(missing_.objects, lost)) continue;
-    format::Notes change;
-    change.set_is_filling(false);
-    parts_.failures.report({"end the initial sync", parts_.target.name()}, journal().note(change));
-    co_return parts_.on_change();
-  }
+/// Ends the session after an error, and keeps the first one in `outcome`.
+asio::awaitable<void> Feed::send(Context context, Append message, Result<void>& outcome) {
+  Bytes size = 0;
+  for (const Shipment& shipment : message.entries) size += size_of(shipment);
+  const bool is_piece = !message.entries.empty() && message.entries.back().entry.continues();
+  ++in_flight_;
+  const Bytes load = bytes_in_flight_ += size;
+  const MonoTime begun = world_.mono_now();
+  Result<void> sent = co_await target().target().append(context, std::move(message));
+  const bool was_full = !has_room();
+  --in_flight_;
+  bytes_in_flight_ -= size;
+  window_ = sent ? next_window(window_, load, world_.mono_now() - begun)
+                 : std::min(window_, kInitialWindow);
+  if (sent && is_piece) last_progress_ = world_.mono_now();
+  if (was_full) changed_.notify_all();
+  if (sent || !context.check()) co_return;
+  outcome = std::move(sent);
+  session_.cancel();
 }
 
 }  // namespace godwit::log

@@ -1,13 +1,18 @@
 #pragma once
 
-#include "log/primary/restoring.h"
+#include "log/primary/member.h"
+#include "log/primary/window.h"
 
-// Keeps one target's log equal to the primary's, during one epoch.
+// Keeps one target's log equal to the primary's, during one epoch. The other side is follower.h.
 //
-// Entries travel ahead of bodies. The feed repeatedly takes the target's received state as a goal,
-// pins that state's bodies at the primary, and copies those bodies, so that the target's complete
-// position advances under any load. A target that cannot continue from the feed's memory *jumps*.
+// The feed keeps each entry until the target has it, so a new session continues where a broken one
+// has ended. A target that cannot continue from that memory *jumps*. Entries travel ahead of
+// bodies, and the feed pins the bodies of one *goal* per bucket, so that the target advances under
+// any load.
 namespace godwit::log {
+
+/// The bytes that an entry counts as, with its inline body.
+inline constexpr Bytes kCostOfEntry = 4 * kKiB;
 
 /// Thread safety: engine executor only.
 class Feed {
@@ -15,16 +20,11 @@ class Feed {
   /// All parts outlive the feed.
   struct Parts {
     Member& primary;
-    Member& target;
+    Peer& target;
     FailureLog& failures;
     std::function<void()> on_change;      ///< of `is_in_sync`
     std::function<void()> on_superseded;  ///< The target has promised a later epoch.
   };
-  struct Counts {
-    std::uint64_t attempts = 0;  ///< to copy a body
-    Bytes bytes = 0;
-  };
-
   /// The facts of the feed's epoch.
   struct Term {
     Position first;
@@ -32,29 +32,33 @@ class Feed {
     bool replays = false;             ///< see Divergence
   };
 
-  Feed(World& world, Parts parts, const Term& term);
+  /// The first call of `ship` has the entry after `previous`.
+  Feed(World& world, Parts parts, const Term& term, const Position& previous);
 
-  /// Follows until `context` is cancelled.
+  /// Feeds the target until `context` is cancelled.
   [[nodiscard]] asio::awaitable<void> run(Context context);
 
-  /// Lets a target whose log ends at `position` continue without a jump. Call before any `ship`.
-  void begin_at(const Position& position) { expected_ = position; }
-  /// Queues an entry of the primary, and takes the target's copies out of the primary's `bodies`.
+  /// Queues an entry of the primary, with the inline `bodies` and the target's copies of the
+  /// others.
   void ship(const format::Entry& entry, std::span<StagedBody> bodies);
-  /// Takes notice of the commit index and of the target's state. `is_awaited` says whether anybody
-  /// waits for this target, which otherwise writes fewer segments.
+  /// Takes notice of the commit index and of the target's state. See Append for `is_awaited`.
   void update(std::uint64_t commit, bool is_awaited);
 
-  /// Writes a body at the target before the entry exists. Errors: those of Replica::stage.
-  [[nodiscard]] Task<StagedBody> stage(const Context& context, const Destination& to,
-                                       transfer::PrefetchedBody& bytes);
+  /// Writes a body at the target before the entry exists, and returns its handle for
+  /// StagedBody::copies, which must not outlive the feed. Errors: those of Target::stage.
+  [[nodiscard]] Task<std::shared_ptr<void>> stage(const Context& context, const Destination& to,
+                                                  transfer::PrefetchedBody& bytes);
+  [[nodiscard]] bool is_staging() const { return uploads_ > 0; }
   /// Ends `is_in_sync` for a moment, because the target has refused a body.
   void distrust();
   [[nodiscard]] bool is_distrusted() const { return world_.mono_now() < distrusted_until_; }
 
-  [[nodiscard]] Member& target() const { return parts_.target; }
+  [[nodiscard]] Peer& target() const { return parts_.target; }
+  [[nodiscard]] bool is_filling() const { return state_.is_filling; }
   /// Returns the index up to which the target is complete, or 0 before the epoch's first entry.
   [[nodiscard]] std::uint64_t complete_index() const { return complete_index_; }
+  /// Returns true if the entry `index`, which belongs to `bucket`, is complete at the target.
+  [[nodiscard]] bool has(std::uint64_t index, const std::string& bucket) const;
   /// Returns the number of entries that the target lacks. Before a jump, this is a lower bound.
   [[nodiscard]] std::uint64_t backlog() const;
   /// Returns the age of the oldest entry that the target lacks, to a tenth of a second.
@@ -66,13 +70,17 @@ class Feed {
   /// Returns true if the target may be about to hand over diverged writes.
   [[nodiscard]] bool is_joining() const {
     return phase_ == Phase::joining ||
-           (phase_ == Phase::away && !has_joined_ && target().is_available());
+           (phase_ == Phase::away && sessions_ == 0 && target().is_available());
   }
+  /// Returns true if the target works through a backlog, but not through its initial sync.
+  [[nodiscard]] bool is_catching_up() const;
+  /// Returns a count of bytes that grows with the target's work. See `kCostOfEntry`.
+  [[nodiscard]] Bytes progress() const { return state_.fetched + kCostOfEntry * complete_index_; }
   /// Returns true if the target may be in sync soon.
   [[nodiscard]] bool is_promising() const;
-  /// Returns the bodies that a filling target still misses.
-  [[nodiscard]] catalog::Usage missing() const { return missing_; }
-  [[nodiscard]] Counts counts() const { return counts_; }
+
+  /// The last acknowledged protection that the target did not have at that time.
+  std::uint64_t missed_protection = 0;
 
  private:
   enum class Phase : std::uint8_t { away, joining, catching_up, in_sync };
@@ -81,45 +89,76 @@ class Feed {
     std::uint64_t index = 0;
     MonoTime time;
   };
+  struct Queued {
+    Shipment shipment;
+    std::vector<std::shared_ptr<void>> copies = {};  ///< the handles of the staged bodies
+    Bytes memory = 0;
+  };
+  /// The bodies that the target has to fetch for the shipped state of one bucket.
+  struct Wants {
+    struct Body {
+      std::uint64_t index = 0;  ///< of the entry
+      std::string key;
+      std::string id;
+    };
+    std::map<RowId, Body> bodies;
+    std::uint64_t last_index = 0;  ///< of the bucket's entries
+    std::uint64_t goal = 0;
+    std::vector<std::shared_ptr<void>> pins;
+  };
 
-  [[nodiscard]] Journal& journal() const { return parts_.target.replica()->journal(); }
   [[nodiscard]] Replica& primary() const { return *parts_.primary.replica(); }
+
+  void note_wants(const Queued& queued);
+  void renew_goals(bool renews_all);
+  void drop_oldest();
 
   [[nodiscard]] Task<void> follow(const Context& context);
   [[nodiscard]] Task<void> jump(const Context& context);
-  [[nodiscard]] Task<void> hand_over(const Context& context, std::span<const format::Row> replaced);
-  [[nodiscard]] Task<void> send_entries(const Context& context);
-  [[nodiscard]] asio::awaitable<void> copy_bodies(Context context);
-  [[nodiscard]] Task<void> copy_body(const Context& context, const format::Row& row);
-  [[nodiscard]] bool gives_up(const format::Row& row, const Error& error);
-  [[nodiscard]] asio::awaitable<void> watch_filling(Context context);
-  [[nodiscard]] bool is_committed(const format::Row& row) const;
-  void drop_unsent();
+  [[nodiscard]] Task<void> hand_over(const Context& context, std::span<const format::Row> items);
+  [[nodiscard]] Task<void> send_messages(const Context& context);
+  [[nodiscard]] bool has_room() const;
+  [[nodiscard]] Append next_message();
+  [[nodiscard]] asio::awaitable<void> send(Context context, Append message, Result<void>& outcome);
+  [[nodiscard]] asio::awaitable<void> await_adoption(Context context);
+  void report_news();
 
   World& world_;
   const Parts parts_;
   const Term term_;
   const Epoch epoch_;
   Phase phase_ = Phase::away;
+  std::uint64_t sessions_ = 0;
   CancelSource session_;
+  CancelSource presence_;  ///< cancelled while the target is unavailable
 
-  std::optional<Position> expected_;  ///< precedes `unsent_`; absent: the target has to jump
-  std::deque<Delivery> unsent_;
-  Bytes unsent_bytes_ = 0;
-  std::map<std::string, int> failed_copies_;  ///< by ID
-  bool has_joined_ = false;                   ///< or has failed to join
-  bool has_new_entries_ = false;
+  std::set<std::uint64_t> tickets_;  ///< of the living handles
+  std::uint64_t next_ticket_ = 0;
+  std::size_t uploads_ = 0;
+  std::map<std::string, Wants> wants_;  ///< by bucket
 
+  Position before_queue_;
+  std::deque<Queued> queue_;
+  Bytes queued_bytes_ = 0;
+  std::optional<std::size_t> sent_;  ///< the number of queued entries; absent: a jump is due
+  std::optional<RowMap> changed_during_jump_;
+  std::deque<Shipment> jump_;  ///< the unsent pieces
+  std::uint64_t messages_ = 0;
+  std::size_t in_flight_ = 0;
+  Bytes bytes_in_flight_ = 0;
+  Bytes window_ = kInitialWindow;
+  MonoTime news_due_ = kNoDeadline;  ///< when a message without entries is due
+
+  FollowerState state_;
   std::uint64_t last_index_;
   std::uint64_t commit_ = 0;
+  bool is_awaited_ = false;
+  std::uint64_t adopted_ = 0;
   std::uint64_t complete_index_ = 0;
   std::deque<Sample> samples_;  ///< of the entries that the target lacks
   MonoTime last_progress_;
   MonoTime distrusted_until_{};
-  catalog::Usage missing_;
-  Counts counts_;
   ConditionVariable changed_;
-  ConditionVariable received_;
 };
 
 }  // namespace godwit::log

@@ -10,15 +10,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// A target that makes no progress for this time is checked.
-constexpr Duration kSuspicion = 500ms;
 constexpr Duration kFirstCommitPatience = 5s;
-
-bool is_stronger(Mode one, Mode other) { return one < other; }
-
-std::size_t count_feeds(std::span<Feed* const> feeds, auto is_counted) {
-  return static_cast<std::size_t>(std::ranges::count_if(feeds, is_counted));
-}
 
 }  // namespace
 
@@ -27,24 +19,29 @@ Leader::Leader(World& world, Parts parts, const Policy& policy, format::EpochRec
       parts_(std::move(parts)),
       policy_(policy),
       record_(std::move(record)),
+      // A wrong clock must not prolong the pause.
+      refuses_until_(world.mono_now() +
+                     std::min(WallTime(Duration(record_.refuses_until())) - world.wall_now(),
+                              policy.pause_after_loss)),
+      named_(parts_.naming.named),
+      may_be_named_(parts_.naming.named),
       loops_(world.executor()) {}
 
 Task<void> Leader::start(const Context& context, const std::optional<Start>& start) {
   if (parts_.targets.empty()) {
-    memberships_.emplace_back();
+    voters_.memberships.emplace_back();
     co_return co_await replica().lead_alone(context);
   }
   first_ = replica().journal().received().end();
   started_ = last_shipped_ = world_.mono_now();
-  memberships_.push_back({first_.index, {record_.members().begin(), record_.members().end()}});
-  for (Member* const target : parts_.targets) {
+  voters_.memberships.push_back(
+      {first_.index, {record_.members().begin(), record_.members().end()}});
+  for (Peer* const target : parts_.targets) {
     const Feed::Parts parts{parts_.primary, *target, parts_.failures, [this] { update(); },
                             parts_.on_superseded};
     const Feed::Term term{first_, record_.last_unproven(), policy_.replays_writes()};
-    Feed& feed = feeds_.emplace_back(world_, parts, term);
-    if (!start) continue;
-    feed.begin_at(start->previous);
-    feed.ship(start->entry, {});
+    Feed& feed = feeds_.emplace_back(world_, parts, term, start ? start->previous : first_);
+    if (start) feed.ship(start->entry, {});
   }
   GODWIT_CO_CHECK(
       co_await replica().lead(context, first_.epoch, std::bind_front(&Leader::ship, this)));
@@ -53,6 +50,7 @@ Task<void> Leader::start(const Context& context, const std::optional<Start>& sta
   loops_.spawn(supervise(background));
   if (policy_.replays_writes()) loops_.spawn(replay(background));
   update();
+  if (parts_.naming.record) loops_.spawn(keep_names(background));
   co_return Result<void>();
 }
 
@@ -67,7 +65,7 @@ void Leader::ship(const format::Entry& entry, std::span<StagedBody> bodies) {
   if (const format::Row& row = entry.rows(0); row.key() == kEpochKey) {
     const bool is_valid = record_.ParseFromString(row.value());
     GODWIT_ASSERT(is_valid);
-    memberships_.push_back(
+    voters_.memberships.push_back(
         {entry.position().index(), {record_.members().begin(), record_.members().end()}});
   }
   if (std::ranges::any_of(entry.rows(), &format::Row::awaits_replay)) replay_ = Replay::due;
@@ -76,27 +74,17 @@ void Leader::ship(const format::Entry& entry, std::span<StagedBody> bodies) {
   changed_.notify_all();
 }
 
-std::uint64_t Leader::find_commit() const {
-  const std::uint64_t own = replica().journal().complete().index;
-  Completion targets;
-  for (const Feed& feed : feeds_) {
-    if (!feed.target().options().is_read_replica)
-      targets[feed.target().name()] = feed.complete_index();
-  }
-  if (policy_.has_quorum()) return std::min(own, quorum_index(targets, policy_.min_sync_replicas));
-  return members_index(targets, memberships_, own);
-}
-
 void Leader::update() {
   if (feeds_.empty() || stop_.token().cancelled() || std::exchange(is_updating_, true)) return;
   const auto update_feeds = [this] {
-    for (Feed& feed : feeds_) feed.update(commit_, waiters_ > 0 || counts_on(feed));
+    for (Feed& feed : feeds_) feed.update(commit_, waiters_ > 0 || voters_.counts_on(feed));
   };
   update_feeds();
-  if (const std::uint64_t commit = find_commit(); commit > commit_) {
+  if (const std::uint64_t commit = voters_.find_commit(replica().journal().complete().index);
+      commit > commit_) {
     commit_ = commit;
-    while (memberships_.size() > 1 && memberships_[1].index <= commit_)
-      memberships_.erase(memberships_.begin());
+    while (voters_.memberships.size() > 1 && voters_.memberships[1].index <= commit_)
+      voters_.memberships.erase(voters_.memberships.begin());
     replica().journal().commit(commit_);
     update_feeds();
   }
@@ -104,61 +92,34 @@ void Leader::update() {
   changed_.notify_all();
 }
 
-bool Leader::counts_on(const Feed& feed) const {
-  if (feed.target().options().is_read_replica) return false;
-  return policy_.has_quorum() || has_name(memberships_.back().members, feed.target().name());
-}
-
-bool Leader::is_recent(const Member& target, Duration max_lag) const {
-  return std::ranges::any_of(feeds_, [&](const Feed& feed) {
-    return &feed.target() == &target &&
-           feed.complete_index() >= std::max(first_.index, last_protection_) &&
-           feed.lag() - (world_.mono_now() - last_shipped_) <= max_lag;
-  });
+bool Leader::is_recent(const Peer& target, Duration max_lag) const {
+  if (&target == &parts_.primary) return false;
+  const Feed& feed = voters_.feed_of(target.name());
+  // A named target holds what the previous epoch has promised.
+  const bool has_begun = feed.complete_index() > 0 || has_name(may_be_named_, target.name());
+  return has_begun && feed.complete_index() >= feed.missed_protection &&
+         feed.lag() - (world_.mono_now() - last_shipped_) <= max_lag;
 }
 
 LostPrimary Leader::as_lost() const {
   LostPrimary lost{parts_.primary.name()};
   if (commit_ == 0) return lost;
   lost.commit = {first_.epoch, commit_};
-  if (memberships_.size() == 1) lost.members = memberships_.front().members;
+  if (voters_.memberships.size() == 1) lost.members = voters_.memberships.front().members;
   return lost;
 }
 
-Leader::Need Leader::need_of(Mode mode) const {
-  const bool is_extra = is_stronger(mode, policy_.mode);
-  Need need;
-  for (Feed& feed : feeds_) {
-    const Member& target = feed.target();
-    if (is_extra ? !target.options().is_read_replica && !target.is_paused() : counts_on(feed))
-      need.feeds.push_back(&feed);
-  }
-  const bool takes_any = is_extra ? mode == Mode::semi_sync : policy_.has_quorum();
-  need.count = takes_any ? policy_.min_sync_replicas : need.feeds.size();
-  return need;
-}
-
-Duration Leader::timeout_of(const Need& need) const {
-  Duration timeout{};
-  for (const Feed* const feed : need.feeds)
-    timeout = std::max(timeout, feed->target().options().sync_timeout);
-  // With `degrade`, a target is dropped after its timeout.
-  return policy_.degrades ? 2 * timeout + 2 * kSuspicion : timeout;
-}
-
-Result<void> Leader::check_targets(Mode mode) const {
-  const Need need = need_of(mode);
-  const std::size_t promising = count_feeds(need.feeds, &Feed::is_promising);
-  // With `degrade`, and after a pause, the members are about to change.
-  const bool will_change = !is_stronger(mode, policy_.mode) && policy_.has_members() &&
-                           wanted_members() != memberships_.back().members;
-  if (promising >= need.count || will_change) return {};
-  return fail(
-      Error(Code::unavailable,
-            fmt::format("the write needs {} in sync, but only {} can be reached",
-                        need.count == 1 ? "a target" : fmt::format("{} targets", need.count),
-                        promising))
-          .with(Outcome::not_applied));
+Result<void> Leader::check_loss() const {
+  const auto left = std::chrono::ceil<std::chrono::seconds>(refuses_until_ - world_.mono_now());
+  if (left <= 0s) return {};
+  return fail(Error(Code::unavailable,
+                    fmt::format("a failover may have lost recent writes, so the existing buckets "
+                                "refuse writes for {} more seconds",
+                                left.count()))
+                  .with(Reason::writes_lost)
+                  .with(Retry::never)
+                  .with(Outcome::not_applied)
+                  .with_hint("restart the programs that were writing during the failover"));
 }
 
 Task<void> Leader::wait_until(const Context& context, std::function<bool()> is_met) {
@@ -171,11 +132,11 @@ Task<void> Leader::wait_for_targets(const Context& context, Mode mode) {
   GODWIT_CO_CHECK(replica().sequencer().admit());
   if (stop_.token().cancelled()) co_return fail(primary_has_moved());
   const auto is_ready = [&] {
-    const Need need = need_of(mode);
+    const Need need = voters_.need_of(mode);
     return count_feeds(need.feeds, &Feed::is_in_sync) >= need.count;
   };
   if (is_ready()) co_return Result<void>();
-  const Context limited = context.with_timeout(timeout_of(need_of(mode)));
+  const Context limited = context.with_timeout(voters_.timeout_of(voters_.need_of(mode)));
   const Result<void> waited =
       co_await wait_until(limited, [&] { return is_ready() || !check_targets(mode); });
   if (waited) co_return is_ready() ? Result<void>() : check_targets(mode);
@@ -190,7 +151,7 @@ Task<StagedBody> Leader::stage(const Context& context, const std::string& key,
                                bool is_current) {
   GODWIT_CO_CHECK(co_await wait_for_targets(context, mode));
   const Destination to{key, metadata, replica().new_id(key), is_current};
-  const Need need = need_of(mode);
+  const Need need = voters_.need_of(mode);
   // No entry can follow once the epoch has ended, perhaps because this upload hangs.
   const CancelScope in_epoch(context, stop_.token());
   const bool is_alone = need.count == 0 || replica().stager().stays_inline(key, bytes);
@@ -205,7 +166,7 @@ Task<StagedBody> Leader::stage_at_once(const Context& context, const Destination
   struct Copy {
     Feed* feed = nullptr;  ///< null for the primary
     std::unique_ptr<Body> stream = {};
-    Result<StagedBody> result = {};
+    Result<std::shared_ptr<void>> result = {};
   };
   std::vector<Copy> copies(1);
   for (Feed* const feed : need.feeds) {
@@ -215,15 +176,18 @@ Task<StagedBody> Leader::stage_at_once(const Context& context, const Destination
   if (!bytes.is_whole) tee.emplace(world_.executor(), *bytes.rest.body);
   for (Copy& copy : copies) copy.stream = tee ? tee->add_reader() : nullptr;
 
+  Result<StagedBody> result;
   CancelSource has_failed(context.cancel());
   const Context together = context.with_cancel(has_failed.token());
   const auto write = [&](Copy& copy) -> asio::awaitable<void> {
     std::optional<transfer::PrefetchedBody> streamed;
     if (copy.stream) streamed.emplace(bytes).rest.body = copy.stream.get();
     transfer::PrefetchedBody& source = streamed ? *streamed : bytes;
-    copy.result = co_await (copy.feed != nullptr ? copy.feed->stage(together, to, source)
-                                                 : replica().stage(together, to, source));
-    if (!copy.result && copy.feed == nullptr) has_failed.cancel();
+    if (copy.feed != nullptr) {
+      copy.result = co_await copy.feed->stage(together, to, source);
+    } else if (result = co_await replica().stage(together, to, source); !result) {
+      has_failed.cancel();
+    }
     copy.stream.reset();
   };
   TaskGroup writers(world_.executor());
@@ -231,9 +195,8 @@ Task<StagedBody> Leader::stage_at_once(const Context& context, const Destination
   changed_.notify_all();  // `supervise` watches the targets meanwhile.
   co_await writers.join();
 
-  Result<StagedBody> result = std::move(copies.front().result);
   for (Copy& copy : std::span(copies).subspan(1)) {
-    if (copy.result && result) result->copies.push_back(*std::move(copy.result));
+    if (copy.result && result) result->copies[copy.feed->target().name()] = *copy.result;
     if (copy.result || !result) continue;
     if (context.check()) copy.feed->distrust();
     // Any other target gets the body from its feed.
@@ -248,22 +211,86 @@ Task<StagedBody> Leader::stage_at_once(const Context& context, const Destination
   co_return fail(std::move(result).error().with(Outcome::not_applied));
 }
 
+/// Slows a writer while a target that the mode lacks is catching up. The waiting writers together
+/// get half of that target's speed, so that its backlog shrinks under any load.
+Task<void> Leader::pace(const Context& context, std::span<const StagedBody> bodies) {
+  constexpr Duration kMaxDelay = 10s;
+  if (!policy_.has_members() || voters_.memberships.back().members.size() >= voters_.room())
+    co_return Result<void>();
+  const auto feed = std::ranges::find_if(feeds_, [this](const Feed& each) {
+    return each.is_catching_up() && !voters_.counts_on(each) &&
+           !each.target().options().is_read_replica;
+  });
+  if (feed == feeds_.end()) co_return Result<void>();
+  world_.mark("a target that catches up slows a writer");
+  Bytes cost = kCostOfEntry;
+  for (const StagedBody& body : bodies) cost += body.is_inline() ? 0 : body.body.size();
+  const Bytes begun = feed->progress();
+  std::size_t writers = ++paced_;
+  std::ignore = co_await wait_until(context.with_timeout(kMaxDelay), [&] {
+    writers = std::max(writers, paced_);
+    // The difference is also large once the target's process has restarted.
+    return !feed->is_catching_up() || feed->progress() - begun >= 2 * cost * writers;
+  });
+  --paced_;
+  co_return context.check();
+}
+
 Task<std::uint64_t> Leader::write(const Context& context, Decision decision,
                                   std::vector<StagedBody> bodies, Mode mode) {
-  const Result<void> admitted = co_await wait_for_targets(context, mode);
+  Result<void> admitted = co_await pace(context, bodies);
+  if (admitted && is_held_) admitted = co_await wait_until(context, [this] { return !is_held_; });
+  if (!admitted) co_return fail(std::move(admitted).error().with(Outcome::not_applied));
+  const std::shared_ptr<void> counted = count_write();
+  co_return co_await commit_write(context, std::move(decision), std::move(bodies), mode);
+}
+
+/// Makes `hold_writes` wait until the result is destroyed.
+std::shared_ptr<void> Leader::count_write() {
+  ++writing_;
+  return {this, [](Leader* leader) {
+            if (--leader->writing_ == 0 && leader->is_held_) leader->changed_.notify_all();
+          }};
+}
+
+Task<void> Leader::hold_writes(const Context& context) {
+  is_held_ = true;
+  co_return co_await wait_until(context, [this] { return writing_ == 0; });
+}
+
+void Leader::release_writes() {
+  is_held_ = false;
+  changed_.notify_all();
+}
+
+Task<std::uint64_t> Leader::commit_write(const Context& context, Decision decision,
+                                         std::vector<StagedBody> bodies, Mode mode) {
+  Result<void> admitted = co_await wait_for_targets(context, mode);
+  // Entries are decided in the order of their arrival, so no later write can overtake this one.
+  if (WritePermit* const permit = context.permit(); permit != nullptr && admitted) {
+    admitted = co_await permit->ensure(kSuspicion);
+    if (admitted && world_.mono_now() >= permit->deadline())
+      admitted =
+          fail(Error(Code::unavailable, "the request has expired").with(Outcome::not_applied));
+  }
   std::uint64_t index = 0;
   bool is_protection = false;
+  std::string bucket;
   const auto decide = [&](Draft& draft) -> Result<void> {
     // This leader cannot tell whether a later epoch has committed, even at the same primary.
     if (!feeds_.empty() && from_message(draft.entry.position()).epoch != first_.epoch)
       return fail(primary_has_moved());
     GODWIT_CHECK(decision(draft));
     index = draft.entry.position().index() - (draft.entry.rows().empty() ? 1 : 0);
+    // A successor is chosen by its complete position, so no bucket may pass such a write.
+    if (is_stronger(mode, policy_.mode)) draft.entry.clear_bucket();
     is_protection = draft.entry.kind() == format::Entry::PROTECTION;
+    if (!draft.entry.rows().empty()) bucket = draft.entry.bucket();
     return {};
   };
-  const Need counted = need_of(policy_.mode);
-  const Context limited = counted.count == 0 ? context : context.with_timeout(timeout_of(counted));
+  const Need counted = voters_.need_of(policy_.mode);
+  const Context limited =
+      counted.count == 0 ? context : context.with_timeout(voters_.timeout_of(counted));
   Result<void> written = admitted;
   if (admitted) written = co_await replica().write(limited, decide, std::exchange(bodies, {}));
   if (!written && context.check() && !limited.check()) {
@@ -271,34 +298,48 @@ Task<std::uint64_t> Leader::write(const Context& context, Decision decision,
                        .with(written.error().outcome()));
   }
   GODWIT_CO_CHECK(written);
-  const std::size_t wanted = policy_.mode == Mode::sync ? feeds_.size() : policy_.min_sync_replicas;
-  if (policy_.degrades && policy_.has_members() && need_of(policy_.mode).count < wanted)
+  if (policy_.degrades && policy_.has_members() &&
+      voters_.need_of(policy_.mode).count < voters_.room())
     ++degraded_writes_;
 
   if (is_stronger(mode, policy_.mode)) {
-    if (auto copied = co_await wait_for_copies(context, need_of(mode), index); !copied)
+    if (auto copied = co_await wait_for_copies(context, voters_.need_of(mode), index, bucket);
+        !copied)
       co_return fail(std::move(copied).error().with(Outcome::applied));
-  } else if (is_protection && policy_.mode == Mode::async) {
-    // An automatic failover must not undo a protection, but a lost target must not prevent one.
-    Need targets = need_of(Mode::sync);
-    std::erase_if(targets.feeds, [](const Feed* feed) { return !feed->is_in_sync(); });
-    targets.count = targets.feeds.size();
-    const Result<void> copied = co_await wait_for_copies(context, targets, index);
-    if (!copied && stop_.token().cancelled())
-      co_return fail(primary_has_moved().with(Outcome::unknown));
-    last_protection_ = std::max(last_protection_, index);
+  }
+  if (is_protection && policy_.mode == Mode::async) {
+    if (auto safe = co_await protect(context, index, bucket); !safe)
+      co_return fail(std::move(safe).error().with(Outcome::unknown));
   }
   co_return index;
 }
 
-Task<void> Leader::wait_for_copies(const Context& context, const Need& need, std::uint64_t index) {
-  const auto has_entry = [index](const Feed* feed) { return feed->complete_index() >= index; };
+/// An automatic failover must not undo a protection, but a lost target must not prevent one.
+Task<void> Leader::protect(const Context& context, std::uint64_t index, const std::string& bucket) {
+  Need targets = voters_.need_of(Mode::sync);
+  std::erase_if(targets.feeds, [](const Feed* feed) { return !feed->is_in_sync(); });
+  targets.count = targets.feeds.size();
+  const Result<void> copied = co_await wait_for_copies(context, targets, index, bucket);
+  if (!copied && stop_.token().cancelled()) co_return fail(primary_has_moved());
+  for (Feed& feed : feeds_) {
+    if (!feed.has(index, bucket)) feed.missed_protection = std::max(feed.missed_protection, index);
+  }
+  changed_.notify_all();
+  co_return co_await wait_until(context, [&] {
+    return std::ranges::all_of(
+        may_be_named_, [&](const auto& name) { return voters_.feed_of(name).has(index, bucket); });
+  });
+}
+
+Task<void> Leader::wait_for_copies(const Context& context, const Need& need, std::uint64_t index,
+                                   const std::string& bucket) {
+  const auto has_entry = [&](const Feed* feed) { return feed->has(index, bucket); };
   const auto may_get_entry = [&](const Feed* feed) {
     return has_entry(feed) || feed->is_promising();
   };
   ++waiters_;
   update();
-  Result<void> waited = co_await wait_until(context.with_timeout(timeout_of(need)), [&] {
+  Result<void> waited = co_await wait_until(context.with_timeout(voters_.timeout_of(need)), [&] {
     return count_feeds(need.feeds, has_entry) >= need.count ||
            count_feeds(need.feeds, may_get_entry) < need.count;
   });
@@ -309,18 +350,15 @@ Task<void> Leader::wait_for_copies(const Context& context, const Need& need, std
 
 Task<void> Leader::wait_until_installed(const Context& context, const std::string& key,
                                         std::uint64_t index, Mode mode) {
-  const Need need = need_of(mode);
+  const Need need = voters_.need_of(mode);
+  const std::shared_ptr<void> counted = count_write();
   GODWIT_CO_CHECK(co_await replica().installer().wait_until_installed(context, key));
-  const Context limited = context.with_timeout(timeout_of(need));
+  const Context limited = context.with_timeout(voters_.timeout_of(need));
   for (std::size_t left = need.count; const Feed* const feed : need.feeds) {
     if (left == 0 || feed->complete_index() < index) continue;
     --left;
-    Replica& target = *feed->target().replica();
-    const auto is_applied = [&] {
-      return target.journal().applied().contains({first_.epoch, index});
-    };
-    GODWIT_CO_CHECK(co_await target.journal().wait_until(limited, is_applied));
-    GODWIT_CO_CHECK(co_await target.installer().wait_until_installed(limited, key));
+    const Position entry{first_.epoch, index};
+    GODWIT_CO_CHECK(co_await feed->target().target().await_install(limited, key, entry));
   }
   co_return Result<void>();
 }
@@ -333,14 +371,12 @@ Task<void> Leader::wait_for_first_commit(const Context& context) {
   co_return context.check();
 }
 
-Task<void> Leader::wait_for(const Context& context, const Member& target, std::uint64_t max_backlog,
+Task<void> Leader::wait_for(const Context& context, const Peer& target, std::uint64_t max_backlog,
                             std::uint64_t index) {
-  const Feed& feed =
-      *std::ranges::find(feeds_, &target, [](const Feed& each) { return &each.target(); });
+  const Feed& feed = voters_.feed_of(target.name());
   const auto is_near = [&] {
     return feed.complete_index() > 0 &&
-           (feed.backlog() <= max_backlog || feed.complete_index() >= index) &&
-           !target.is_filling();
+           (feed.backlog() <= max_backlog || feed.complete_index() >= index) && !feed.is_filling();
   };
   ++waiters_;
   update();
@@ -382,24 +418,72 @@ asio::awaitable<void> Leader::replay(Context context) {
   }
 }
 
-/// Returns the members that commits should wait for.
-Names Leader::wanted_members() const {
-  const Names& present = memberships_.back().members;
-  const std::size_t room = policy_.mode == Mode::sync ? feeds_.size() : policy_.min_sync_replicas;
-  Names members;
-  for (const std::string& name : present) {
-    const Feed& feed =
-        *std::ranges::find(feeds_, name, [](const Feed& each) { return each.target().name(); });
-    const bool has_failed = !feed.is_promising() || feed.is_distrusted();
-    if (!feed.target().is_paused() && !(policy_.degrades && has_failed)) members.push_back(name);
+Replication Leader::describe() const {
+  Replication status{.degraded_writes = degraded_writes_};
+  for (const Result<void>& admitted : {check_loss(), check_targets(policy_.mode)}) {
+    if (!admitted) status.refusal = admitted.error();
   }
+  if (policy_.mode != Mode::async) status.copies_written = 1 + voters_.need_of(policy_.mode).count;
+  const Names wanted = parts_.naming.record ? wanted_names() : Names();
   for (const Feed& feed : feeds_) {
-    const Member& target = feed.target();
-    if (members.size() < room && feed.is_in_sync() && !target.options().is_read_replica &&
-        !has_name(members, target.name()))
-      members.push_back(target.name());
+    const std::string& name = feed.target().name();
+    const std::uint64_t tasks = feed.backlog() + feed.target().state().uninstalled;
+    Replication::Target& target =
+        status.targets.emplace_back(name, Standing::joining, feed.lag(), tasks);
+    if (feed.is_filling()) continue;
+    const bool holds_commits = feed.complete_index() >= commit_ && feed.complete_index() > 0;
+    const bool awaits_name = has_name(wanted, name) && !has_name(named_.value_or(Names()), name);
+    const bool is_in_sync = feed.is_in_sync() || (holds_commits && voters_.counts_on(feed));
+    target.standing = is_in_sync && !awaits_name ? Standing::in_sync : Standing::behind;
+    const std::uint64_t first_entries =
+        feed.complete_index() == 0 ? 1 : 0;  // The epoch's own entry
+    target.writes_at_risk =
+        holds_commits ? 0 : feed.backlog() - std::min(feed.backlog(), first_entries);
   }
-  return members;
+  return status;
+}
+
+/// Returns the targets that should be named.
+Names Leader::wanted_names() const {
+  const Names members = policy_.has_members() ? voters_.wanted_members() : Names();
+  Names names;
+  for (const Feed& feed : feeds_) {
+    const Peer& target = feed.target();
+    const bool was_named = has_name(may_be_named_, target.name());
+    bool is_fit = feed.is_in_sync() || (was_named && feed.is_promising());
+    if (policy_.mode == Mode::async) {
+      is_fit = is_recent(target, parts_.naming.max_lag) && !(is_leaving_ && feed.backlog() > 0);
+    } else if (policy_.has_members()) {
+      const bool holds_commits = voters_.memberships.size() == 1 && !is_changing_members_ &&
+                                 commit_ > 0 && voters_.counts_on(feed) &&
+                                 feed.complete_index() >= commit_;
+      is_fit = has_name(members, target.name()) && (was_named || holds_commits);
+    }
+    if (is_fit && !feed.is_filling() && !target.options().is_read_replica)
+      names.push_back(target.name());
+  }
+  return names;
+}
+
+asio::awaitable<void> Leader::keep_names(Context context) {
+  while (co_await changed_.wait_until(context, [this] { return wanted_names() != named_; })) {
+    const Names names = wanted_names();
+    named_.reset();
+    for (const std::string& name : names) {
+      if (!has_name(may_be_named_, name)) may_be_named_.push_back(name);
+    }
+    const Result<void> recorded = co_await parts_.naming.record(context, names);
+    if (recorded) named_ = may_be_named_ = names;
+    changed_.notify_all();
+    // The status shows the coordinator's error.
+    if (!recorded && !co_await context.sleep(kSuspicion)) break;
+  }
+}
+
+Task<void> Leader::name_only_complete_targets(const Context& context) {
+  is_leaving_ = true;
+  changed_.notify_all();
+  co_return co_await wait_until(context, [this] { return wanted_names() == named_; });
 }
 
 /// Notices the targets that stall, and changes the members.
@@ -409,14 +493,16 @@ asio::awaitable<void> Leader::supervise(Context context) {
     if (world_.mono_now() >= next_check) {
       next_check = world_.mono_now() + kSuspicion;
       for (const Feed& feed : feeds_) {
-        if (feed.target().is_available() &&
-            (feed.is_stuck_for(kSuspicion) || feed.target().replica()->is_staging()))
+        if (feed.target().is_available() && (feed.is_stuck_for(kSuspicion) || feed.is_staging()))
           feed.target().check_soon();
       }
       update();
     }
-    if (const Names members = wanted_members();
-        policy_.has_members() && members != memberships_.back().members) {
+    const Names members = policy_.has_members() ? voters_.wanted_members() : Names();
+    const auto is_kept = [&members](const std::string& name) { return has_name(members, name); };
+    if (policy_.has_members() && members != voters_.memberships.back().members &&
+        std::ranges::all_of(may_be_named_, is_kept)) {
+      is_changing_members_ = true;
       format::EpochRecord record = record_;
       record.mutable_members()->Assign(members.begin(), members.end());
       const Result<void> changed =
@@ -424,12 +510,13 @@ asio::awaitable<void> Leader::supervise(Context context) {
             draft.put(record_row(std::string(kEpochKey), record.SerializeAsString()));
             return Result<void>();
           });
+      is_changing_members_ = false;
       if (changed) continue;
       std::ignore = co_await context.sleep(kSuspicion / 10);  // The primary's health shows why.
     }
     const bool is_quiet = std::ranges::none_of(feeds_, [](const Feed& feed) {
       return feed.target().is_available() &&
-             (!feed.is_in_sync() || feed.backlog() > 0 || feed.target().replica()->is_staging());
+             (!feed.is_in_sync() || feed.backlog() > 0 || feed.is_staging());
     });
     std::ignore = co_await changed_.wait(context, is_quiet ? kNoDeadline : next_check);
   }

@@ -1,12 +1,38 @@
 #pragma once
 
-#include <list>
-
-#include "log/primary/feed.h"
+#include "log/primary/voters.h"
 
 // The primary of one epoch: stages bodies in several stores concurrently, ships the entries to the
 // targets, and advances the commit position.
 namespace godwit::log {
+
+/// How long a start or a stop waits for Leader::wait_for_replay.
+inline constexpr Duration kReplayPatience = std::chrono::seconds(10);
+
+/// With several nodes, a coordinator records the *named* targets, which may take over without an
+/// operator. A target is named only once the mode's promise holds for it, and the record of its
+/// removal precedes the first commit that breaks that promise.
+struct Naming {
+  Names named = {};  ///< at the start of the epoch
+  /// Null in a single process. After an error, the change may still take effect until the next.
+  std::function<Task<void>(const Context&, const Names&)> record = {};
+  Duration max_lag{};  ///< see FailoverConfig
+};
+
+/// The part of a group's status that only the primary knows.
+struct Replication {
+  struct Target {
+    std::string name;
+    Standing standing = Standing::behind;
+    Duration lag{};
+    std::uint64_t tasks = 0;
+    std::optional<std::uint64_t> writes_at_risk = {};
+  };
+  std::vector<Target> targets = {};
+  std::optional<Error> refusal = {};  ///< of a write, for lack of targets or after a loss
+  std::uint64_t degraded_writes = 0;
+  std::optional<std::size_t> copies_written = {};  ///< see GroupStatus
+};
 
 /// Thread safety: engine executor only; calls may run concurrently.
 class Leader {
@@ -14,9 +40,10 @@ class Leader {
   /// All parts outlive the leader.
   struct Parts {
     Member& primary;
-    std::vector<Member*> targets;  ///< by priority
+    std::vector<Peer*> targets;  ///< by priority
     FailureLog& failures;
     std::function<void()> on_superseded;  ///< A target has promised a later epoch.
+    Naming naming = {};
   };
   /// The first entry of an epoch, if nothing is undone, and the preceding position.
   struct Start {
@@ -46,6 +73,10 @@ class Leader {
   /// timed_out if the targets take longer than their `sync_timeout`.
   [[nodiscard]] Task<std::uint64_t> write(const Context& context, Decision decision,
                                           std::vector<StagedBody> bodies, Mode mode);
+  /// Waits for the writes in flight. Later writes wait for `release_writes`, or fail without an
+  /// effect when the epoch ends.
+  [[nodiscard]] Task<void> hold_writes(const Context& context);
+  void release_writes();
   /// Waits until the stores that `mode` counts have installed the entry `index` for `key`.
   [[nodiscard]] Task<void> wait_until_installed(const Context& context, const std::string& key,
                                                 std::uint64_t index, Mode mode);
@@ -53,7 +84,7 @@ class Leader {
   [[nodiscard]] Task<void> wait_for_first_commit(const Context& context);
   /// Waits until `target` is filled, and lacks at most `max_backlog` entries or has the entry
   /// `index`. Errors: also unavailable if the target is unavailable or has stalled.
-  [[nodiscard]] Task<void> wait_for(const Context& context, const Member& target,
+  [[nodiscard]] Task<void> wait_for(const Context& context, const Peer& target,
                                     std::uint64_t max_backlog = 0,
                                     std::uint64_t index = Journal::kEverything);
 
@@ -71,37 +102,39 @@ class Leader {
   [[nodiscard]] LostPrimary as_lost() const;
   /// Returns true if `target` lacks no acknowledged protection, and no entry that is more than
   /// `max_lag` older than the last one.
-  [[nodiscard]] bool is_recent(const Member& target, Duration max_lag) const;
-  /// Returns true if commits wait for `feed`'s target, or may do so.
-  [[nodiscard]] bool counts_on(const Feed& feed) const;
+  [[nodiscard]] bool is_recent(const Peer& target, Duration max_lag) const;
   /// Returns the error with which a write would now be refused for lack of targets.
-  [[nodiscard]] Result<void> check_targets(Mode mode) const;
-  [[nodiscard]] std::uint64_t degraded_writes() const { return degraded_writes_; }
+  [[nodiscard]] Result<void> check_targets(Mode mode) const { return voters_.check(mode); }
+  /// Returns the error of the buckets that still refuse writes after a loss. A program that
+  /// outlives the failover would otherwise refer to objects that are gone.
+  [[nodiscard]] Result<void> check_loss() const;
+  [[nodiscard]] Replication describe() const;
+  /// Removes the names of the targets that lack an entry. Errors: those of Naming::record.
+  [[nodiscard]] Task<void> name_only_complete_targets(const Context& context);
 
  private:
   enum class Replay : std::uint8_t { due, running, done };
-  /// A write needs `count` of the `feeds`.
-  struct Need {
-    std::vector<Feed*> feeds;
-    std::size_t count = 0;
-  };
 
   [[nodiscard]] Replica& replica() const { return *parts_.primary.replica(); }
-  [[nodiscard]] Need need_of(Mode mode) const;
-  [[nodiscard]] Duration timeout_of(const Need& need) const;
-  [[nodiscard]] std::uint64_t find_commit() const;
   void ship(const format::Entry& entry, std::span<StagedBody> bodies);
 
+  [[nodiscard]] Task<std::uint64_t> commit_write(const Context& context, Decision decision,
+                                                 std::vector<StagedBody> bodies, Mode mode);
+  [[nodiscard]] std::shared_ptr<void> count_write();
+  [[nodiscard]] Task<void> pace(const Context& context, std::span<const StagedBody> bodies);
   [[nodiscard]] Task<void> wait_for_targets(const Context& context, Mode mode);
   [[nodiscard]] Task<void> wait_for_copies(const Context& context, const Need& need,
-                                           std::uint64_t index);
+                                           std::uint64_t index, const std::string& bucket);
+  [[nodiscard]] Task<void> protect(const Context& context, std::uint64_t index,
+                                   const std::string& bucket);
   [[nodiscard]] Task<void> wait_until(const Context& context, std::function<bool()> is_met);
   [[nodiscard]] Task<StagedBody> stage_at_once(const Context& context, const Destination& to,
                                                transfer::PrefetchedBody& bytes, const Need& need);
 
   [[nodiscard]] asio::awaitable<void> supervise(Context context);
   [[nodiscard]] asio::awaitable<void> replay(Context context);
-  [[nodiscard]] Names wanted_members() const;
+  [[nodiscard]] Names wanted_names() const;
+  [[nodiscard]] asio::awaitable<void> keep_names(Context context);
 
   World& world_;
   const Parts parts_;
@@ -109,12 +142,19 @@ class Leader {
   format::EpochRecord record_;  ///< in the last appended entry
   Position first_;              ///< of the epoch
   MonoTime started_{};
+  const MonoTime refuses_until_;
   MonoTime last_shipped_{};
   mutable std::list<Feed> feeds_;
-  std::vector<Membership> memberships_;  ///< begins with the last committed one, if any
+  Voters voters_{policy_, feeds_};
   std::uint64_t commit_ = 0;
-  std::uint64_t last_protection_ = 0;  ///< the last acknowledged one, in `async` mode
-  std::size_t waiters_ = 0;            ///< for targets that no commit waits for
+  std::optional<Names> named_;  ///< absent while the record is being changed, and after an error
+  Names may_be_named_;
+  bool is_changing_members_ = false;
+  bool is_leaving_ = false;
+  bool is_held_ = false;
+  std::size_t writing_ = 0;  ///< see `count_write`
+  std::size_t waiters_ = 0;  ///< for targets that no commit waits for
+  std::size_t paced_ = 0;    ///< the writers in `pace`
   std::uint64_t degraded_writes_ = 0;
   Replay replay_ = Replay::due;
   bool is_updating_ = false;

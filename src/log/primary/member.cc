@@ -9,12 +9,24 @@ namespace {
 constexpr std::string_view kLastEpoch = "E";
 constexpr Duration kRetryInterval = std::chrono::seconds(2);
 
+std::unexpected<Error> unavailable_store(const Peer& store) {
+  return fail(Code::unavailable, "store '" + store.name() + "' is unavailable");
+}
+
 }  // namespace
 
-Result<void> put_if_absent(Draft& draft, const format::Row& item) {
-  GODWIT_TRY(const OptionalRow existing, draft.rows.find(RowKey::of(item)));
-  if (!existing) draft.put(item);
-  return {};
+Candidate candidate_of(const Peer& store, const std::optional<LogState>& log) {
+  Candidate candidate{store.name(), log.has_value(), store.is_paused()};
+  if (!log) return candidate;
+  if (log->record) candidate.roles = {log->record->primary()};
+  if (log->record && log->record->has_members())
+    candidate.roles->members.emplace(log->record->members().begin(), log->record->members().end());
+  candidate.is_filling = log->is_filling;
+  candidate.promised = log->promised.number;
+  candidate.complete = log->complete;
+  candidate.furthest = log->furthest;
+  candidate.received = log->received().end();
+  return candidate;
 }
 
 asio::awaitable<void> Member::run(Context context) {
@@ -34,7 +46,7 @@ asio::awaitable<void> Member::run(Context context) {
       if (has_returned && other != this && other->replica_)
         other->replica_->installer().retry_refusals();
     }
-    group_.on_change(*this);
+    notify();
     Duration pause = check_interval_.value_or(options_.check_interval);
     if (!last_check_) pause = check_interval_ ? *check_interval_ / 4 : kRetryInterval;
     std::ignore = co_await is_due_.wait(context, world_.mono_now() + pause);
@@ -42,25 +54,30 @@ asio::awaitable<void> Member::run(Context context) {
 }
 
 Task<void> Member::open_replica(const Context& context) {
-  const std::vector<Member*> members = group_.members();
   // Opening a store would displace the process that has taken over.
-  if (std::ranges::any_of(members, &Member::is_displaced))
+  if (std::ranges::any_of(group_.members(), &Member::is_displaced))
     co_return fail(Code::precondition_failed, "another process has opened the group for writing");
-  resources_.others = members.size() > 1 ? this : nullptr;
+  resources_.others = group_.peers().size() > 1 ? this : nullptr;
   GODWIT_CO_TRY(replica_, co_await Replica::open(context, resources_, options_.replica));
-  replica_->journal().observe_progress([this] { group_.on_change(*this); });
+  const auto primary = [this]() -> Peer& { return *group_.peers().front(); };
+  const auto on_change = [this] { notify(); };
+  follower_ = std::make_unique<Follower>(
+      world_, Follower::Parts{*replica_, *this, *this, resources_.failures, primary, on_change});
+  replica_->journal().observe_progress(on_change);
   co_return Result<void>();
 }
 
-void Member::check_soon() { is_due_.notify_all(); }
+void Member::notify() {
+  if (follower_ && !is_available()) follower_->interrupt();
+  group_.on_change(*this);
+}
 
 void Member::set_check_interval(std::optional<Duration> interval) {
   if (std::exchange(check_interval_, interval) != interval && interval) check_soon();
 }
 
 void Member::set_paused(bool is_paused) {
-  is_paused_ = is_paused;
-  group_.on_change(*this);
+  if (std::exchange(is_paused_, is_paused) != is_paused) notify();
 }
 
 const Error* Member::fault() const {
@@ -80,35 +97,59 @@ bool Member::is_down_for(Duration time) const {
 
 bool Member::is_filling() const { return replica_ && replica_->journal().notes().is_filling(); }
 
-Epoch Member::promised() const {
-  const Journal& journal = replica_->journal();
-  const Epoch seen = journal.received().end().epoch;
-  const Epoch noted = from_message(journal.notes().promised()).epoch;
-  return noted.number >= seen.number ? noted : seen;
+Health Member::health() const {
+  if (is_opening()) return Health::unknown;
+  if (fault() == nullptr) return Health::healthy;
+  const bool is_new = replica_ && replica_->journal().fault() == nullptr && !is_down_for({});
+  return is_new ? Health::degraded : Health::unhealthy;
 }
 
-Task<bool> Member::promise(const Context& context, const Epoch& epoch) {
-  if (promised() != epoch && promised().number >= epoch.number) co_return false;
-  if (promised() != epoch) {
-    format::Notes change;
-    *change.mutable_promised() = to_message({epoch, 0});
-    replica_->run().set_lazy(false);
-    GODWIT_CO_TRY(promised_in_, replica_->journal().note(change));
+StoreReport Member::report() const {
+  constexpr std::size_t kMaxKeys = 100;
+  StoreReport report{.health = health(), .scrub = {name()}};
+  report.is_full = fault() != nullptr && fault()->code() == Code::no_space;
+  if (!replica_) return report;
+  const Installer& installer = replica_->installer();
+  report.is_full |= installer.is_store_full();
+  report.doubts = installer.doubts();
+  report.refusals = installer.refusals().size();
+  for (const auto& [key, refusal] : installer.refusals()) {
+    if (report.refused_keys.size() < kMaxKeys) report.refused_keys.push_back(key);
+    if (refusal.lacks_body) {
+      ++report.holes;
+    } else if (!report.refused_name) {
+      report.refused_name = {name(), "install " + key, refusal.since, refusal.error.to_string()};
+    }
   }
-  if (promised_in_) GODWIT_CO_CHECK(co_await replica_->run().wait(context, *promised_in_));
-  co_return true;
+  follower_->add_counts(report);
+  const format::Scrub& last = replica_->journal().notes().last_scrub();
+  report.scrub = {.store = name(),
+                  .objects = last.objects(),
+                  .bytes = last.bytes(),
+                  .repaired = installer.damage().repaired,
+                  .damaged = installer.damage().remaining.size()};
+  if (last.has_finished()) report.scrub.finished = WallTime(Duration(last.finished()));
+  return report;
 }
 
-Task<std::optional<format::EpochRecord>> Member::read_record(const Context& context) {
-  const RowKey key{format::RECORD, std::string(kEpochKey)};
-  const auto unapplied = replica_->journal().unapplied_rows();
-  GODWIT_CO_TRY(OptionalRow row, co_await replica_->catalog().find(context, key));
-  if (const auto later = unapplied.find({key.table, key.name()}); later != unapplied.end())
-    row = later->second;
-  if (!row || row->is_tombstone()) co_return std::nullopt;
-  format::EpochRecord record;
-  if (record.ParseFromString(row->value())) co_return record;
-  co_return fail(Code::corrupted, "the record of the group's epoch is unreadable");
+Task<LogState> Member::describe(const Context& context) {
+  if (!follower_) co_return unavailable_store(*this);
+  co_return co_await follower_->describe(context);
+}
+
+Task<GetResult> Member::open_body(const Context& context, const format::Body& body,
+                                  const std::optional<ByteRange>& range) {
+  if (!replica_) co_return unavailable_store(*this);
+  co_return co_await replica_->open_body(context, body, range);
+}
+
+Task<void> Member::keep_for_review(const Context& context, const format::Row& item) {
+  if (!replica_) co_return fail(primary_has_moved());
+  co_return co_await replica_->sequencer().submit(context, [&item](Draft& draft) -> Result<void> {
+    GODWIT_TRY(const OptionalRow existing, draft.rows.find(RowKey::of(item)));
+    if (!existing) draft.put(item);
+    return {};
+  });
 }
 
 Task<std::optional<LastEpoch>> Member::read_last_epoch() {
@@ -128,10 +169,11 @@ Task<void> Member::save_last_epoch(const LastEpoch& last) {
 }
 
 Task<bool> Member::can_refill(const Context& context) {
-  for (Member* const other : group_.members()) {
-    if (!other->replica_ || other->is_filling()) continue;
-    GODWIT_CO_TRY(const auto record, co_await other->read_record(context));
-    if (record && record->primary() != name()) co_return true;
+  const Context limited = context.with_timeout(options_.check_timeout);
+  for (Peer* const other : group_.peers()) {
+    if (other == this) continue;
+    const Result<LogState> log = co_await other->describe(limited);
+    if (log && !log->is_filling && log->record && log->record->primary() != name()) co_return true;
   }
   co_return false;
 }
@@ -139,11 +181,10 @@ Task<bool> Member::can_refill(const Context& context) {
 Task<GetResult> Member::open(const Context& context, const format::Body& body,
                              const std::optional<ByteRange>& range) {
   Result<GetResult> result = no_such_object();
-  for (Member* const other : group_.members()) {
+  for (Peer* const other : group_.peers()) {
     if (other == this) continue;
-    Result<GetResult> object =
-        fail(Code::unavailable, "store '" + other->name() + "' is unavailable");
-    if (other->is_readable()) object = co_await other->replica_->open_body(context, body, range);
+    Result<GetResult> object = unavailable_store(*other);
+    if (other->is_readable()) object = co_await other->open_body(context, body, range);
     if (object) co_return object;
     if (object.error().code() != Code::not_found) result = std::move(object);
   }
@@ -151,10 +192,7 @@ Task<GetResult> Member::open(const Context& context, const format::Body& body,
 }
 
 Task<void> Member::add_review_item(const Context& context, const format::Row& item) {
-  Replica* const primary = group_.members().front()->replica();
-  if (primary == nullptr) co_return fail(primary_has_moved());
-  co_return co_await primary->sequencer().submit(
-      context, [&item](Draft& draft) { return put_if_absent(draft, item); });
+  return group_.peers().front()->keep_for_review(context, item);
 }
 
 }  // namespace godwit::log

@@ -29,9 +29,12 @@ struct Policy {
   bool degrades = false;
   bool fails_over = true;  ///< automatically
   bool replays = false;    ///< The user accepts that stores diverge.
+  /// How long the existing buckets refuse writes after a failover that may have lost some.
+  Duration pause_after_loss{};
 
   /// A write that has waited for a target may have failed for its client, so is never replayed.
   [[nodiscard]] bool replays_writes() const { return replays && mode == Mode::async; }
+  [[nodiscard]] bool may_commit_alone() const { return mode == Mode::async || degrades; }
   [[nodiscard]] bool has_quorum() const { return mode == Mode::semi_sync && !degrades; }
   [[nodiscard]] bool has_members() const { return mode != Mode::async && !has_quorum(); }
 };

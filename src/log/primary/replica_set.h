@@ -2,11 +2,12 @@
 
 #include "log/primary/leader.h"
 
-// The stores of a group that one process serves, and the succession of their primaries.
+// The stores of a group, and the leader of the present epoch if this process has the primary.
 //
-// One procedure begins every epoch, whether at a start, a switchover or a failover. The process
-// stops the old leader, plans the succession, and has the reachable stores promise the new epoch.
-// The successor then applies the entries whose bodies exist, and undoes the rest in a first entry.
+// The two subclasses decide when an epoch begins, and where: LocalSet in a process that serves all
+// stores, and NodeSet (log/nodes) among several nodes. Both have the reachable stores promise the
+// new epoch, and then choose the most complete log. That store applies the entries whose bodies
+// exist, and undoes the rest in the epoch's first entry.
 namespace godwit::log {
 
 struct ReplicaSetOptions {
@@ -15,9 +16,9 @@ struct ReplicaSetOptions {
 };
 
 /// Thread safety: engine executor only; calls may run concurrently.
-class ReplicaSet final : private Member::Group {
+class ReplicaSet : public Member::Group {
  public:
-  /// A store and its catalog, which must outlive the set.
+  /// A store of this process and its catalog, which must outlive the set.
   struct Setup {
     Store& store;
     kv::Database& database;
@@ -29,79 +30,87 @@ class ReplicaSet final : private Member::Group {
     std::function<void(const MoveReport&)> on_move;
   };
 
-  /// `stores` has the configured primary, and then the targets by priority. Waits for the stores
-  /// only as long as that helps, so the set may open without a leader. `failures` must outlive the
-  /// result. Errors: those of Replica::open, if no store opens; the catalogs'.
-  [[nodiscard]] static Task<std::unique_ptr<ReplicaSet>> open(const Context& context,
-                                                              std::span<const Setup> stores,
-                                                              const ReplicaSetOptions& options,
-                                                              FailureLog& failures);
+  /// Opens the stores. Waits for them only as long as that helps, so the set may start without a
+  /// leader. Errors, after which `close` must follow: those of Replica::open, if no store opens;
+  /// the catalogs'.
+  [[nodiscard]] virtual Task<void> start(const Context& context) = 0;
+  /// Gives the working stores until the end of `context` to finish their installs, and closes the
+  /// logs. Must end before the set is destroyed. REQUIRES: no other call is running.
+  [[nodiscard]] asio::awaitable<void> close(const Context& context);
   void observe(Observers observers) { observers_ = std::move(observers); }
 
+  /// Returns true if the primary is a store of this process.
+  [[nodiscard]] virtual bool has_primary() const = 0;
   /// Returns the leader for a write. Waits during a move, and for a failover that may come soon.
   /// Errors, all not applied: unavailable; those of `context`.
-  [[nodiscard]] Task<std::shared_ptr<Leader>> leader(const Context& context);
-  /// Waits until a read of `primary` shows no write that a failover could undo, if that is
-  /// possible.
-  [[nodiscard]] Task<void> await_readable(const Context& context);
-  /// Waits until `member` is filled, and has applied the first entry of the present epoch.
-  /// Errors: unavailable without a leader; those of Leader::wait_for.
-  [[nodiscard]] Task<void> wait_until_current(const Context& context, const Member& member);
-  /// Returns null between two epochs.
+  [[nodiscard]] virtual Task<std::shared_ptr<Leader>> leader(const Context& context) = 0;
+  /// Waits until a read of `local` shows all acknowledged writes, and no write that a failover
+  /// could undo if that is possible. Errors: as for `leader`.
+  [[nodiscard]] virtual Task<void> await_readable(const Context& context) = 0;
+  /// Checks that no other process has replaced `leader`. Errors: as for `leader`.
+  [[nodiscard]] virtual Task<void> confirm(const Context& /*context*/, const Leader& /*leader*/) {
+    co_return Result<void>();
+  }
+  /// Returns null between two epochs, and if another node has the primary.
   [[nodiscard]] const Leader* current_leader() const { return leader_.get(); }
   /// Returns why there is no leader, or why no failover happens.
   [[nodiscard]] const std::optional<Error>& obstacle() const { return obstacle_; }
 
-  /// Returns the primary, or between two epochs the open store with the most complete log.
-  [[nodiscard]] Member& primary() { return *primary_; }
-  [[nodiscard]] Replica& replica() { return *primary_->replica(); }
+  /// Returns the store whose catalog this process reads: the primary, or else the open store with
+  /// the most complete log.
+  [[nodiscard]] Member& local() const { return *local_; }
+  [[nodiscard]] Replica& replica() const { return *local_->replica(); }
+  /// Puts `local` first.
   [[nodiscard]] std::vector<Member*> members() override;
-  /// Errors of both calls: not_found.
+  /// Errors of both calls: not_found, also for a store of another node.
   [[nodiscard]] Result<Member*> find(const std::string& name);
   [[nodiscard]] Result<Member*> find_target(const std::string& name);
-  /// Returns the number of switchovers and failovers in the group's life.
-  [[nodiscard]] std::uint32_t moves() const { return moves_; }
   [[nodiscard]] const Policy& policy() const { return options_.policy; }
 
-  /// See ReplicatedStore::move_primary.
-  [[nodiscard]] Task<MoveReport> move_primary(const Context& context, const MoveOptions& options);
-  void pause_failover(bool is_paused) { is_failover_paused_ = is_paused; }
-  [[nodiscard]] bool is_failover_paused() const { return is_failover_paused_; }
-  [[nodiscard]] std::optional<WallTime> last_failover() const;
+  /// Returns what the primary knows about the targets, if this process can learn it.
+  [[nodiscard]] virtual std::optional<Replication> replication() const;
+  /// Sets the fields of `status` about the primary's moves, and about other nodes.
+  virtual void add_roles(GroupStatus& status) const = 0;
 
-  /// Waits until `member` has installed all entries so far. Errors: those of `wait_until_current`;
-  /// timed_out if the installs stall.
-  [[nodiscard]] Task<void> catch_up(const Context& context, Member& member);
+  /// See ReplicatedStore::move_primary.
+  [[nodiscard]] virtual Task<MoveReport> move_primary(const Context& context,
+                                                      const MoveOptions& options) = 0;
+  /// Errors of both calls: not_found; the coordinator's.
+  [[nodiscard]] virtual Task<void> pause_failover(const Context& context, bool is_paused) = 0;
+  [[nodiscard]] virtual Task<void> pause_target(const Context& context, const std::string& name,
+                                                bool is_paused) = 0;
+
+  /// Returns true if `member` has the rows of the present epoch.
+  [[nodiscard]] bool is_current(const Member& member) const;
+  /// Waits until `store` has installed all entries so far. Errors: unavailable without a leader;
+  /// those of Leader::wait_for; timed_out if the installs stall.
+  [[nodiscard]] Task<void> catch_up(const Context& context, Peer& store);
   /// Waits until each working store has installed all entries so far, or until `context` ends.
   [[nodiscard]] asio::awaitable<void> drain(const Context& context);
-  /// Gives the working stores until the end of `context` to finish their installs, and closes the
-  /// logs. Must end before the set is destroyed. REQUIRES: no other call is running.
-  [[nodiscard]] asio::awaitable<void> close(const Context& context);
 
- private:
-  enum class Reason : std::uint8_t { start, renewal, switchover, failover };
-  using Planner = std::function<Result<Succession>(std::span<const Candidate>)>;
+ protected:
+  /// `failures` must outlive this object.
+  ReplicaSet(World& world, std::span<const Setup> stores, const ReplicaSetOptions& options,
+             FailureLog& failures);
 
-  ReplicaSet(World& world, const ReplicaSetOptions& options, FailureLog& failures);
+  [[nodiscard]] Context background() const { return Context(world_).with_cancel(stop_.token()); }
+  /// Starts the members, and waits until one is open. Errors: as for `start`.
+  [[nodiscard]] Task<void> open_members(const Context& context);
+  [[nodiscard]] Result<void> check_not_displaced() const;
+  [[nodiscard]] Result<void> check_failover_limits(WallTime last, std::uint32_t that_day) const;
 
-  void on_change(Member& member) override;
-  [[nodiscard]] Task<void> start(const Context& context);
-  [[nodiscard]] Task<void> lead_alone(const Context& context);
-  [[nodiscard]] asio::awaitable<void> supervise(Context context);
-  [[nodiscard]] Task<void> act(const Context& context);
-  [[nodiscard]] bool expects_failover() const;
-  [[nodiscard]] Result<void> check_failover_limits() const;
+  /// Returns the target of a switchover, once that has nearly caught up, or else why it has not.
+  [[nodiscard]] Task<Peer*> prepare_switchover(const Context& context, const MoveOptions& options);
+  /// Holds the clients' writes until `target` has all entries. After a success, the epoch must end.
+  [[nodiscard]] Task<void> drain_into(const Context& context, const Peer& target);
 
-  [[nodiscard]] Task<MoveReport> switch_over(const Context& context, Member& target,
-                                             const MoveOptions& options, bool is_announced);
-  [[nodiscard]] Task<MoveReport> fail_over(const Context& context, const MoveOptions& options);
-  [[nodiscard]] Task<std::vector<Candidate>> gather(const Context& context, const Leader* leader);
-  [[nodiscard]] Task<Succession> succeed(const Context& context, Reason reason, Planner planner);
-  [[nodiscard]] Task<void> begin_epoch(const Context& context, const Succession& plan,
-                                       Reason reason);
-  [[nodiscard]] Task<Epoch> promise_epoch(const Context& context, const Succession& plan);
+  /// Appends the first entry of `epoch` at the successor of `plan`, and starts its leader. `moves`
+  /// counts the switchovers and failovers. REQUIRES: the successor has promised `epoch`.
+  [[nodiscard]] Task<void> begin_epoch(const Context& context, const Epoch& epoch,
+                                       const Succession& plan, std::uint32_t moves,
+                                       Naming naming = {});
   [[nodiscard]] Task<void> lead(const Context& context, Member& primary, format::EpochRecord record,
-                                const std::optional<Leader::Start>& start);
+                                const std::optional<Leader::Start>& start, Naming naming = {});
   [[nodiscard]] asio::awaitable<void> end_epoch();
 
   World& world_;
@@ -109,17 +118,10 @@ class ReplicaSet final : private Member::Group {
   FailureLog& failures_;
   Observers observers_;
   std::list<Member> members_;
-  Member* primary_ = nullptr;
+  Member* local_ = nullptr;
   std::shared_ptr<Leader> leader_;
-  std::optional<LastEpoch> last_epoch_;
-  std::uint32_t moves_ = 0;
-
-  std::string wanted_;  ///< the store that takes over once it has caught up, or ""
-  bool is_superseded_ = false;
-  bool was_primary_available_ = true;
-  bool is_moving_ = false;  ///< Writes wait.
-  bool is_failover_paused_ = false;
-  std::vector<WallTime> failovers_;
+  bool is_superseded_ = false;  ///< A target has promised a later epoch than the leader's.
+  bool is_moving_ = false;      ///< Writes wait.
   std::optional<Error> obstacle_;
   KeyLocks turn_;  ///< held for each succession
   ConditionVariable changed_;

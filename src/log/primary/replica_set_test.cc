@@ -1,4 +1,4 @@
-#include "log/primary/replica_set.h"
+#include "log/primary/local_set.h"
 
 #include <fmt/core.h>
 #include <gmock/gmock.h>
@@ -53,7 +53,8 @@ class Group : public testing::Test {
           .group = "g", .store = name, .max_inline_size = kInlineSize, .reserve_size = 10};
       setups.push_back({view(name), *databases_.back(), {replica}});
     }
-    set = finish(ReplicaSet::open(context, setups, {policy}, failures_)).value();
+    set = std::make_unique<LocalSet>(world, setups, ReplicaSetOptions{policy}, failures_);
+    finish(set->start(context)).value();
   }
 
   void kill() {
@@ -205,7 +206,7 @@ TEST_F(Group, a_failover_keeps_every_commit_and_the_former_primary_drops_its_fai
   kill();
   start({"a", "b", "c"}, /*away=*/"a");
   ASSERT_TRUE(finish(put("k2", "later")));
-  EXPECT_EQ(set->primary().name(), "b");
+  EXPECT_EQ(set->local().name(), "b");
   set_away("a", false);
   sleep(3min);
   EXPECT_THAT(objects("a"), ElementsAre(Pair("k1", kLarge + "committed"), Pair("k2", "later")));
@@ -220,7 +221,7 @@ TEST_F(Group, with_degrade_writes_continue_and_a_target_that_is_behind_never_tak
   set_away("a", true);
   set_away("b", false);
   sleep(1min);
-  EXPECT_EQ(set->primary().name(), "a");
+  EXPECT_EQ(set->local().name(), "a");
 
   const MoveReport forced =
       finish(set->move_primary(context, {.kind = MoveKind::failover})).value();
@@ -347,6 +348,38 @@ TEST_F(Group, the_recovery_point_advances_although_a_key_changes_faster_than_it_
   EXPECT_THAT(objects("a", kSpareKeys), IsEmpty());
 }
 
+TEST_F(Group, a_slow_target_that_returns_under_load_becomes_a_member_again) {
+  policy.degrades = true;
+  start({"a", "b"});
+  ASSERT_TRUE(finish(put("k", "first")));
+  set_away("b", true);
+  int count = 0;
+  const auto write_for = [&](Duration time) {
+    for (const MonoTime end = world.mono_now() + time; world.mono_now() < end;)
+      finish(put(fmt::format("k{}", ++count), kLarge + "body")).value();
+  };
+  write_for(10s);
+  view("b").conditions = {.put_delay = 1500ms, .slow_prefix = "k"};
+  write_for(2min);
+  EXPECT_THAT(set->current_leader()->record().members(), ElementsAre("b"));
+}
+
+TEST_F(Group, a_write_fails_after_the_timeout_of_a_target_that_is_healthy_but_takes_no_body) {
+  start({"a", "b"});
+  ASSERT_TRUE(finish(put("first", "small")));
+  view("b").conditions = {.put_delay = 1h, .slow_prefix = "k"};
+  const MonoTime begun = world.mono_now();
+  EXPECT_EQ(finish(put("k", kLarge + "body")).error().outcome(), Outcome::not_applied);
+  EXPECT_LT(world.mono_now() - begun, 1min);
+}
+
+TEST(Window, follows_the_link) {
+  EXPECT_EQ(next_window(kMiB, kMiB, 4s), kMiB / 4);
+  EXPECT_EQ(next_window(kMiB, kMiB, 100ms), 2 * kMiB);
+  EXPECT_EQ(next_window(kMiB, kKiB, 100ms), kMiB) << "a small load is no measurement";
+  EXPECT_EQ(next_window(kMiB, kKiB, 1min), 64 * kKiB);
+}
+
 TEST_F(Group, an_initial_sync_adopts_equal_objects_and_reviews_the_others) {
   for (const char* const key : {"k1", "k2", "k3"}) plant("a", key, "theirs");
   plant("b", "k1", "theirs");
@@ -386,7 +419,7 @@ TEST_F(Group, a_switchover_and_the_loss_of_all_catalogs_lose_nothing) {
   kill();
   ++disk;
   start({"a", "b"});
-  EXPECT_EQ(set->primary().name(), "b");
+  EXPECT_EQ(set->local().name(), "b");
   sleep(3min);
   EXPECT_EQ(objects("a").size(), 20);
   EXPECT_EQ(objects("a").at("k0"), "at b");

@@ -1,51 +1,25 @@
 #include "log/primary/restoring.h"
 
+#include "base/checksum.h"
+#include "base/described.h"
 #include "log/decide/decide.h"
 
 namespace godwit::log {
 namespace {
 
-/// Walks all rows of a catalog.
-class RowCursor {
- public:
-  explicit RowCursor(Catalog& catalog) : catalog_(catalog) {}
+/// Equal rows have equal fingerprints, because a position identifies a change.
+std::uint64_t fingerprint_of(const format::Row& row) {
+  const Position change = from_message(row.changed_at());
+  const Md5Digest digest = md5(as_bytes(pack(static_cast<int>(row.table()), row.key(), row.subkey(),
+                                             change.epoch.number, change.epoch.id, change.index)));
+  std::uint64_t fingerprint = 0;
+  for (const auto byte : std::span(digest).first(sizeof fingerprint))
+    fingerprint = fingerprint << 8U | static_cast<std::uint8_t>(byte);
+  return fingerprint;
+}
 
-  /// Makes `row` valid.
-  Task<void> load(const Context& context) {
-    if (next_ < page_.size() || has_ended_) co_return Result<void>();
-    GODWIT_CO_CHECK(context.check());
-    GODWIT_CO_TRY(page_, co_await catalog_.scan_all(context, cursor_));
-    next_ = 0;
-    has_ended_ = page_.empty();
-    co_return Result<void>();
-  }
-  [[nodiscard]] bool needs_load() const { return next_ == page_.size() && !has_ended_; }
-  /// Returns null at the end.
-  [[nodiscard]] const format::Row* row() const { return has_ended_ ? nullptr : &page_[next_]; }
-  [[nodiscard]] format::Row take() { return std::move(page_[next_++]); }
-
- private:
-  Catalog& catalog_;
-  std::string cursor_;
-  std::vector<format::Row> page_;
-  std::size_t next_ = 0;
-  bool has_ended_ = false;
-};
-
-/// Compares the rows of both pages, until either page ends.
-void compare_pages(RowCursor& ours, RowCursor& theirs, Differences& found) {
-  while (!ours.needs_load() && !theirs.needs_load() &&
-         (ours.row() != nullptr || theirs.row() != nullptr)) {
-    const auto order = ours.row() == nullptr     ? std::strong_ordering::greater
-                       : theirs.row() == nullptr ? std::strong_ordering::less
-                                                 : id_of(*ours.row()) <=> id_of(*theirs.row());
-    const OptionalRow own = order <= 0 ? OptionalRow(ours.take()) : std::nullopt;
-    const OptionalRow other = order >= 0 ? OptionalRow(theirs.take()) : std::nullopt;
-    if (own && other && from_message(own->changed_at()) == from_message(other->changed_at()))
-      continue;
-    found.changes[id_of(own ? *own : *other)] = own ? *own : tombstone_of(RowKey::of(*other));
-    if (other) found.replaced.push_back(*other);
-  }
+bool has_bit(const std::string& bits, std::size_t index) {
+  return index / 8 < bits.size() && (static_cast<unsigned char>(bits[index / 8]) >> index % 8 & 1U);
 }
 
 /// Returns the applied row or a tombstone for each of the `changed` rows.
@@ -80,24 +54,110 @@ std::vector<Delivery> in_pieces(const format::Entry& header, RowMap rows) {
 
 }  // namespace
 
-Task<Differences> compare_rows(const Context& context, Replica& primary, Replica& target) {
-  Differences found;
-  RowCursor ours(primary.catalog());
-  RowCursor theirs(target.catalog());
-  do {
-    GODWIT_CO_CHECK(co_await ours.load(context));
-    GODWIT_CO_CHECK(co_await theirs.load(context));
-    compare_pages(ours, theirs, found);
-  } while (ours.needs_load() || theirs.needs_load());
+Task<std::optional<format::EpochRecord>> read_record(const Context& context, Replica& replica) {
+  const RowKey key{format::RECORD, std::string(kEpochKey)};
+  const auto unapplied = replica.journal().unapplied_rows();
+  GODWIT_CO_TRY(OptionalRow row, co_await replica.catalog().find(context, key));
+  if (const auto later = unapplied.find({key.table, key.name()}); later != unapplied.end())
+    row = later->second;
+  if (!row || row->is_tombstone()) co_return std::nullopt;
+  format::EpochRecord record;
+  if (record.ParseFromString(row->value())) co_return record;
+  co_return fail(Code::corrupted, "the record of the group's epoch is unreadable");
+}
 
-  const RowMap unapplied = target.journal().unapplied_rows();
-  GODWIT_CO_TRY(RowMap values, co_await applied_values(context, primary.catalog(), unapplied));
-  found.changes.merge(values);
-  std::set<std::string> awaited;
-  for (const format::Row& row : target.journal().awaited_rows()) awaited.insert(row.body().id());
-  for (const auto& [id, row] : unapplied) {
-    if (!awaited.contains(row.body().id())) found.replaced.push_back(row);
+Task<Differences> compare_rows(const Context& context, Replica& primary, Target& target,
+                               RowPage page, std::function<void()> on_page) {
+  Differences found;
+  std::string cursor;
+  do {
+    GODWIT_CO_TRY(std::vector<format::Row> rows,
+                  co_await primary.catalog().scan_all(context, cursor));
+    page.fingerprints.clear();
+    for (const format::Row& row : rows) page.fingerprints.push_back(fingerprint_of(row));
+    page.last = rows.empty() ? OptionalRow() : tombstone_of(RowKey::of(rows.back()));
+    std::vector<bool> is_held(rows.size());
+    for (bool has_more = true; has_more;) {
+      GODWIT_CO_TRY(PageDifferences part, co_await target.compare(context, page));
+      on_page();
+      for (std::size_t i = 0; i < rows.size(); ++i)
+        is_held[i] = is_held[i] || has_bit(part.held, i);
+      found.replaces_rows |= !part.others.empty();
+      for (format::Row& row : part.others) found.changes.try_emplace(id_of(row), row);
+      std::ranges::move(part.set_aside, std::back_inserter(found.set_aside));
+      has_more = part.has_more;
+    }
+    for (std::size_t i = 0; i < rows.size(); ++i) {
+      if (!is_held[i]) found.changes[id_of(rows[i])] = rows[i];
+    }
+  } while (page.last);
+  co_return found;
+}
+
+RowComparer::RowComparer(Replica& target, std::uint64_t last_unproven)
+    : target_(target),
+      last_unproven_(last_unproven),
+      unapplied_(target.journal().unapplied_rows()) {
+  for (const format::Row& row : target.journal().awaited_rows()) awaited_.insert(row.body().id());
+}
+
+/// Returns true if rows of the page remain.
+Task<bool> RowComparer::walk(const Context& context, const RowPage& page,
+                             std::function<bool(const format::Row&)> visit) {
+  const std::optional<RowId> last = page.last.transform(id_of);
+  for (bool continues = true;; rows_.pop_front()) {
+    if (rows_.empty() && !has_ended_) {
+      GODWIT_CO_CHECK(context.check());
+      GODWIT_CO_TRY(auto rows, co_await target_.catalog().scan_all(context, cursor_));
+      has_ended_ = rows.empty();
+      std::ranges::move(rows, std::back_inserter(rows_));
+    }
+    if (rows_.empty() || (last && id_of(rows_.front()) > *last)) co_return false;
+    if (!continues) co_return true;
+    continues = visit(rows_.front());
   }
+}
+
+Task<PageDifferences> RowComparer::compare(const Context& context, const RowPage& page) {
+  constexpr Bytes kMaxResultSize = 4 * kMiB;
+  std::unordered_map<std::uint64_t, std::size_t> places;
+  for (const std::uint64_t each : page.fingerprints) places.emplace(each, places.size());
+  PageDifferences found{.held = std::string(places.size() / 8 + 1, '\0')};
+  std::vector<format::Row> replaced;
+  Bytes size = 0;
+  const auto visit = [&](const format::Row& row) {
+    const auto place = places.find(fingerprint_of(row));
+    if (place == places.end()) {
+      size += replaced.emplace_back(row).ByteSizeLong();
+    } else if (unapplied_.empty() || !unapplied_.contains(id_of(row))) {
+      found.held[place->second / 8] |= static_cast<char>(1U << place->second % 8);
+    }
+    return size < kMaxResultSize;
+  };
+  GODWIT_CO_TRY(found.has_more, co_await walk(context, page, visit));
+  while (!found.has_more && !unapplied_.empty() &&
+         (!page.last || unapplied_.begin()->first <= id_of(*page.last))) {
+    size += replaced.emplace_back(unapplied_.extract(unapplied_.begin()).mapped()).ByteSizeLong();
+    found.has_more = size >= kMaxResultSize;
+  }
+
+  const EpochEnds history(page.history);
+  const EpochEnds common = history.common_with(target_.journal().received());
+  const std::uint64_t last_unproven = std::max(page.last_unproven, last_unproven_);
+  const Divergence divergence{common, !common.empty() && last_unproven <= common.end().epoch.number,
+                              page.replays};
+  for (const format::Row& row : replaced) {
+    found.others.push_back(tombstone_of(RowKey::of(row)));
+    if (awaited_.contains(row.body().id())) continue;
+    if (common.empty() && row.has_body()) {
+      co_return fail(
+          Error(Code::precondition_failed, "the store's log is unrelated to the primary's")
+              .with_hint("empty the store whose data is not wanted, and its catalog"));
+    }
+    if (history.contains(from_message(row.changed_at()))) continue;
+    if (OptionalRow kept = set_aside(row, divergence)) found.set_aside.push_back(*std::move(kept));
+  }
+  GODWIT_CO_CHECK(co_await bind_to_buckets(context, target_, found.set_aside));
   co_return found;
 }
 

@@ -23,14 +23,14 @@ bool are_reached(Stores stores, const Names& names) {
 
 /// Returns true if every quorum has a store among the reached logs.
 bool meets_every_quorum(const Policy& policy, Stores stores) {
-  const auto logs = static_cast<std::size_t>(std::ranges::count_if(stores, &Candidate::has_log));
+  const auto logs = static_cast<std::size_t>(std::ranges::count_if(stores, &Candidate::can_vouch));
   return logs + policy.min_sync_replicas >= stores.size();
 }
 
 /// Returns true if the reached stores can commit, once the paused stores have been dropped. An
 /// epoch that cannot commit would gain nothing, and would outrank the logs of the other stores.
 bool can_commit(const Policy& policy, Stores stores, const std::optional<Names>& members) {
-  if (policy.mode == Mode::async || policy.degrades) return true;
+  if (policy.may_commit_alone()) return true;
   const auto reached = std::ranges::count_if(stores, &Candidate::is_reached);
   if (policy.has_quorum()) return std::cmp_greater(reached, policy.min_sync_replicas);
   return std::ranges::all_of(stores, [&members](const Candidate& store) {
@@ -40,7 +40,7 @@ bool can_commit(const Policy& policy, Stores stores, const std::optional<Names>&
 
 /// Returns the most complete log. Among equals, `preferred` comes first.
 /// REQUIRES: some store has a log.
-const Candidate& best_log(Stores stores, const std::string& preferred) {
+const Candidate& best_log(const Policy& policy, Stores stores, const std::string& preferred) {
   std::vector<const Candidate*> owners;
   for (const Candidate& store : stores) {
     if (store.has_log())
@@ -48,14 +48,18 @@ const Candidate& best_log(Stores stores, const std::string& preferred) {
   }
   std::vector<LogSummary> logs;
   for (const Candidate* const store : owners) logs.push_back({store->complete});
-  return *owners[plan_start(logs, 1).successor];
+  const Candidate& best = *owners[plan_start(logs, 1).successor];
+  // In `async` mode, a protection counts once it is complete in its own bucket. No bucket passes a
+  // write of a stronger mode, so the preferred store then has all such writes of the best log.
+  const Candidate& first = *owners.front();
+  const bool is_ahead = first.name == preferred && first.furthest > best.complete;
+  return policy.mode == Mode::async && is_ahead ? first : best;
 }
 
 /// Returns the first store that may take over without an operator, or null.
 const Candidate* first_complete(Stores stores, const std::function<bool(const Candidate&)>& fits) {
-  const auto found = std::ranges::find_if(stores, [&fits](const Candidate& store) {
-    return store.has_log() && !store.is_filling && fits(store);
-  });
+  const auto found = std::ranges::find_if(
+      stores, [&fits](const Candidate& store) { return store.can_vouch() && fits(store); });
   return found == stores.end() ? nullptr : &*found;
 }
 
@@ -104,6 +108,7 @@ Result<Succession> plan_opening(const Policy& policy, Stores stores,
   const bool has_lost_log = !is_new && former != nullptr && !former->has_log();
   const bool has_reached_all = std::ranges::all_of(stores, &Candidate::is_reached);
   plan.is_proven = has_reached_all && !has_lost_log;
+  plan.is_loss = has_lost_log && policy.may_commit_alone();
   const auto may_continue = [&] {
     if (!can_commit(policy, stores, roles.members)) return false;
     if (is_new) return !last;
@@ -121,7 +126,7 @@ Result<Succession> plan_opening(const Policy& policy, Stores stores,
   if (!has_reached_all && !may_continue())
     return too_few_stores("an unreachable store may have later writes");
   plan.wanted = wanted->name;
-  plan.successor = is_new ? plan.wanted : best_log(stores, plan.wanted).name;
+  plan.successor = is_new ? plan.wanted : best_log(policy, stores, plan.wanted).name;
   plan.members = first_members(policy, stores, plan, roles.members, policy.degrades);
   return plan;
 }
@@ -144,14 +149,60 @@ Result<Succession> plan_failover(const Policy& policy, Stores all, const LostPri
 
   // An entry beyond the members is uncommitted, and a later start would miss that entry.
   std::vector<Candidate> eligible = stores;
-  if (is_safe && policy.has_members())
-    std::erase_if(eligible, [&](const Candidate& store) { return !has_name(members, store.name); });
-  const Candidate& best = best_log(eligible, next->name);
-  Succession plan{
-      .successor = best.name, .wanted = next->name, .former = lost.name, .is_former_lost = true};
+  std::erase_if(eligible, [&](const Candidate& store) {
+    const bool is_outsider = policy.has_members() && !has_name(members, store.name);
+    return is_safe && (is_outsider || store.is_filling);
+  });
+  const Candidate& best = best_log(policy, eligible, next->name);
+  Succession plan{.successor = best.name,
+                  .wanted = next->name,
+                  .former = lost.name,
+                  .is_former_lost = true,
+                  .is_failover = true};
   const bool has_all = lost.commit != Position() && best.complete >= lost.commit;
   plan.is_proven = has_all || (is_safe && policy.mode != Mode::async);
+  plan.is_loss = !plan.is_proven;
   plan.members = first_members(policy, stores, plan, lost.members, /*drops_unreached=*/true);
+  return plan;
+}
+
+Result<Succession> plan_appointed(const Policy& policy, Stores stores,
+                                  const Appointment& appointment) {
+  const Candidate& own = *find_store(stores, appointment.primary);
+  const bool is_new = std::ranges::none_of(stores, &Candidate::has_log);
+  const Candidate& best = is_new ? own : best_log(policy, stores, own.name);
+  const bool has_reached_all = std::ranges::all_of(stores, &Candidate::is_reached);
+  // The primary's machine may have been restored, so only a target can vouch for the last commit.
+  std::vector<Candidate> targets(stores.begin(), stores.end());
+  for (Candidate& store : targets) store.is_reached &= store.name != own.name;
+  const bool is_vouched =
+      policy.has_quorum() ? meets_every_quorum(policy, targets)
+                          : policy.has_members() && std::ranges::any_of(targets, [&](auto& each) {
+                              return each.can_vouch() && has_name(appointment.named, each.name);
+                            });
+  const auto has_commits = [&] {
+    if (is_new) return appointment.last_epoch == 0;
+    if (best.received.epoch.number > appointment.last_epoch) return false;  // The record is lost.
+    if (policy.mode == Mode::async || is_vouched) return true;
+    if (!appointment.has_moved) return own.received.epoch.number == appointment.last_epoch;
+    return policy.has_quorum() ? meets_every_quorum(policy, stores) : own.has_log();
+  };
+  if (!has_reached_all && !appointment.is_forced && !has_commits())
+    return too_few_stores("an unreachable store may have later writes");
+  const std::optional<Names> named = is_new ? std::nullopt : std::optional(appointment.named);
+  if (!appointment.has_moved && !can_commit(policy, stores, named))
+    return too_few_stores("too few targets are reachable");
+
+  Succession plan{.successor = best.name, .wanted = own.name};
+  // A primary that has lost its log may have had later writes, like an unreachable store.
+  const bool has_all_logs =
+      has_reached_all && std::ranges::all_of(stores, [&](const auto& store) {
+        return store.can_vouch() || (!appointment.has_moved && store.name != own.name);
+      });
+  plan.is_proven = is_new || has_all_logs ||
+                   (appointment.has_moved ? !appointment.may_lack_commits : is_vouched);
+  plan.is_loss = !plan.is_proven && (appointment.has_moved || !own.has_log());
+  plan.members = first_members(policy, stores, plan, named, policy.degrades);
   return plan;
 }
 

@@ -6,7 +6,7 @@
 #include "log/position.h"
 #include "log/primary/policy.h"
 
-// Which store begins the next epoch, in a process that serves all stores. All functions are pure.
+// Which store begins the next epoch. All functions are pure.
 //
 // The successor is always the most complete log, so no epoch begins by copying. If another store is
 // wanted as the primary, a switchover follows once that store has caught up.
@@ -29,8 +29,10 @@ struct Candidate {
   Position received = {};
   std::uint64_t promised = 0;               ///< the number of an epoch
   std::optional<RecordedRoles> roles = {};  ///< in the received state
+  Position furthest = {};                   ///< see LogState
 
   [[nodiscard]] bool has_log() const { return is_reached && received != Position(); }
+  [[nodiscard]] bool can_vouch() const { return has_log() && !is_filling; }
 };
 
 struct Succession {
@@ -41,6 +43,8 @@ struct Succession {
   bool is_proven = false;
   Names members = {};           ///< of the first entry
   bool is_former_lost = false;  ///< The plan needs no promise from `former`.
+  bool is_failover = false;
+  bool is_loss = false;  ///< Writers must learn that acknowledged writes may be gone.
 };
 
 /// The last epoch that a process with this `data_dir` has begun.
@@ -49,7 +53,7 @@ struct LastEpoch {
   std::string primary;
 };
 
-// In both functions, `stores` has the configured primary, and then the targets by priority.
+// In all functions, `stores` has the configured primary, and then the targets by priority.
 
 /// Plans the first epoch of a process. Errors: unavailable if an unreachable store may have writes
 /// that the mode promises to keep.
@@ -71,5 +75,24 @@ struct LostPrimary {
                                                std::span<const Candidate> stores,
                                                const LostPrimary& lost, bool is_forced,
                                                const std::string& wanted = {});
+
+/// A coordinator's record of a group of several nodes.
+struct Appointment {
+  std::string primary;
+  Names named = {};              ///< see Naming
+  std::uint64_t last_epoch = 0;  ///< the number of the last epoch that may have begun
+  // The remaining fields describe the moves of the primary since that epoch has begun.
+  bool has_moved = false;
+  bool may_lack_commits = false;
+  bool is_forced = false;  ///< An operator has accepted any loss.
+};
+
+/// Plans the epoch of an appointed primary, after the reached stores have promised that epoch. If
+/// the successor is another store, the primary passes its appointment on. REQUIRES: the primary is
+/// reached. Errors: unavailable if an unreachable store may have writes that the mode promises to
+/// keep, or is needed for the first commit.
+[[nodiscard]] Result<Succession> plan_appointed(const Policy& policy,
+                                                std::span<const Candidate> stores,
+                                                const Appointment& appointment);
 
 }  // namespace godwit::log

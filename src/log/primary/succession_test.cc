@@ -99,4 +99,39 @@ TEST(Failover, is_automatic_only_to_a_committed_member) {
       ElementsAre("c"));
 }
 
+TEST(Failover, takes_no_word_of_a_store_that_is_being_refilled) {
+  std::vector<Candidate> all = stores({-1, 4, 5});
+  all[2].is_filling = true;
+  EXPECT_FALSE(plan_failover(kQuorum, all, {"a"}, /*is_forced=*/false));
+  EXPECT_FALSE(plan_failover(kQuorum, all, {"a"}, /*is_forced=*/true)->is_proven);
+}
+
+TEST(Failover, keeps_a_protection_that_has_passed_another_buckets_upload) {
+  std::vector<Candidate> all = stores({-1, 5, 6});
+  all[1].is_recent = true;
+  EXPECT_EQ(plan_failover(kAsync, all, {"a"}, /*is_forced=*/false)->successor, "c");
+  all[1].furthest = {kEpoch, 7};
+  EXPECT_EQ(plan_failover(kAsync, all, {"a"}, /*is_forced=*/false)->successor, "b");
+  EXPECT_EQ(plan_appointed(kAsync, all, {"b", {}, 3, /*has_moved=*/true})->successor, "b");
+}
+
+TEST(Appointed, passes_its_role_to_a_target_that_is_ahead_of_its_restored_log) {
+  const Succession plan = plan_appointed(kQuorum, stores({2, 9, 8}), {"a", {}, 3}).value();
+  EXPECT_EQ(plan.successor, "b");
+  EXPECT_EQ(plan.wanted, "a");
+  EXPECT_TRUE(plan.is_proven);
+}
+
+TEST(Appointed, reports_a_loss_if_it_has_lost_a_log_that_no_target_vouches_for) {
+  EXPECT_TRUE(plan_appointed(kAsync, stores({0, 5}), {"a", {"b"}, 3})->is_loss);
+  EXPECT_FALSE(plan_appointed(kDegrade, stores({0, 5}), {"a", {"b"}, 3})->is_loss);
+  EXPECT_FALSE(plan_appointed(kAsync, stores({5, -1}), {"a", {"b"}, 3})->is_loss);
+}
+
+TEST(Appointed, needs_a_targets_word_if_its_log_lacks_the_last_epoch) {
+  EXPECT_FALSE(plan_appointed(kDegrade, stores({5, -1}), {"a", {"b"}, 4}));
+  EXPECT_FALSE(plan_appointed(kDegrade, stores({5, -1}), {"a", {"b"}, 3})->is_proven);
+  EXPECT_TRUE(plan_appointed(kDegrade, stores({5, 5, -1}), {"a", {"b"}, 4})->is_proven);
+}
+
 }  // namespace godwit::log::succession_test

@@ -1,10 +1,10 @@
-#include "node/calls/call_codec.h"
+#include "codec/codec.h"
 
 #include <gtest/gtest.h>
 
 #include "godwit/replicated_store.h"
 
-namespace godwit::node::codec {
+namespace godwit::codec {
 namespace {
 
 TEST(CallCodec, a_status_survives_and_every_truncation_is_rejected) {
@@ -87,4 +87,4 @@ TEST(CallCodec, a_short_message_cannot_demand_much_memory) {
 }
 
 }  // namespace
-}  // namespace godwit::node::codec
+}  // namespace godwit::codec

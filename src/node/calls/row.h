@@ -4,7 +4,7 @@
 #include <string_view>
 #include <tuple>
 
-#include "node/calls/call_codec.h"
+#include "codec/codec.h"
 #include "node/threads/engine.h"
 
 // The types of which a table of calls (table.h) consists.

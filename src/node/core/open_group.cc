@@ -165,8 +165,12 @@ class CoreGroup final : public OpenGroup {
 
 /// Returns true if a test has selected the log, and the log can serve the group already.
 bool runs_on_log(const GroupConfig& config, const GroupResources& resources) {
-  return config.topology == Topology::primary_replica && config.remote_stores().empty() &&
+  std::set<std::string> nodes;
+  for (const StoreConfig& store : config.stores) nodes.insert(store.node);
+  return config.topology == Topology::primary_replica &&
+         (nodes.size() == 1 || nodes.size() == config.stores.size()) &&
          resources.hosting.shard.count == 1 && resources.hosting.tenure == nullptr &&
+         resources.hosting.owners == nullptr &&
          read_test_hook(resources.world, TestHook::core) == "log";
 }
 
@@ -176,6 +180,19 @@ Task<std::unique_ptr<OpenGroup>> open_on_log(const Context& context, const Group
   GODWIT_CO_CHECK(
       co_await run_blocking(world, [&] { return prepare_data_dir(world.disk(), plan); }));
   LogGroupSetup setup{.engine = resources.catalogs, .log = resources.log};
+  if (const std::optional<std::string> pause = read_test_hook(world, TestHook::loss_pause)) {
+    GODWIT_CO_TRY(setup.tuning.pause_after_loss, parse_duration(*pause));
+  }
+  if (!config.remote_stores().empty()) {
+    GODWIT_CO_TRY(Coordinator* const coordinator, co_await resources.open_coordinator());
+    GODWIT_CO_TRY(auto port, peers::port_options_of(config.nodes, resources.log));
+    // Each site may reach the same service at another address.
+    std::string shared = config.etcd.endpoints.empty() ? "" : "etcd, below " + config.etcd.prefix;
+    if (plan.witness) shared = without_options(plan.witness->spec.to_url());
+    setup.nodes.emplace(*coordinator, std::move(shared),
+                        log::Transports{resources.to_nodes, resources.for_forwarding},
+                        resources.hosting.listen, std::move(port));
+  }
   for (Member member : plan.members) {
     // The log has each row. Only the encoding of an object is in that object's metadata alone.
     if (StoreSpec spec = member.spec; spec.scheme == "file") {

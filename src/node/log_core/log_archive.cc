@@ -42,10 +42,12 @@ class LogArchive final : public Archive {
   explicit LogArchive(log::PrimaryGroup& group) : group_(group) {}
 
   Task<ReviewPage> review(const Context& context, const ReviewQuery& query) override {
-    const std::string& store = group_.stores().primary().name();
+    const std::string& store = group_.stores().local().name();
     const log::RowKey first{log::format::REVIEW, ""};
-    GODWIT_CO_TRY(const auto rows,
+    GODWIT_CO_TRY(auto rows,
                   co_await group_.replica().catalog().scan(context, query.prefix, first, SIZE_MAX));
+    // Every store has these rows, and the primary's node speaks for them.
+    if (!group_.stores().has_primary()) rows.clear();
     std::vector<ReviewItem> items;
     for (const log::format::Row& row : rows) {
       const ReviewKind kind = log::is_set_aside(row) ? ReviewKind::set_aside : ReviewKind::conflict;
@@ -65,7 +67,8 @@ class LogArchive final : public Archive {
     for (const log::Member* const member : group_.stores().members()) {
       if (member->replica() == nullptr) continue;
       for (const auto& [key, refusal] : member->replica()->installer().refusals()) {
-        const bool is_lost = refusal.error.code() == Code::corrupted && member->name() == store;
+        const bool is_lost = refusal.error.code() == Code::corrupted && member->name() == store &&
+                             group_.stores().has_primary();
         const ReviewKind kind = is_lost ? ReviewKind::removal : ReviewKind::dead_letter;
         items.push_back({.id = fmt::format("{}/{}/{}", to_string(kind), member->name(), key),
                          .kind = kind,
@@ -89,8 +92,8 @@ class LogArchive final : public Archive {
     const std::size_t begin = id.find('/') + 1;
     const std::size_t end = id.find('/', begin);
     const log::RowKey item{log::format::REVIEW, id.substr(end + 1), id.substr(begin, end - begin)};
-    GODWIT_CO_TRY(const log::OptionalRow row,
-                  co_await group_.replica().catalog().find(context, item));
+    GODWIT_CO_TRY(log::OptionalRow row, co_await group_.replica().catalog().find(context, item));
+    if (!group_.stores().has_primary()) row.reset();
     const Result<log::Member*> member = group_.stores().find(item.subkey);
     log::Replica* const refusing = member ? (*member)->replica() : nullptr;
     const bool is_refused =
@@ -200,8 +203,8 @@ class LogArchive final : public Archive {
     const ObjectInfo& info = current->content.info;
     const transfer::Incoming incoming{current->content.body.get(), info.size};
     GODWIT_CO_TRY(auto bytes, co_await transfer::prefetch_body(incoming));
-    std::vector<log::StagedBody> bodies;
     GODWIT_CO_TRY(const auto leader, co_await group_.stores().leader(context));
+    std::vector<log::StagedBody> bodies;
     const Mode mode = group_.stores().policy().mode;
     GODWIT_CO_TRY(auto staged, co_await leader->stage(context, key, info.metadata, bytes, mode,
                                                       /*is_current=*/false));

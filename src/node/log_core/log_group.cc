@@ -1,5 +1,6 @@
 #include "node/log_core/log_group.h"
 
+#include "log/primary/local_set.h"
 #include "node/log_core/log_archive.h"
 #include "node/log_core/log_upkeep.h"
 
@@ -21,8 +22,12 @@ class LogRoles final : public Targets, public Failover, public OtherNodes {
 
   explicit LogRoles(log::ReplicaSet& stores) : stores_(stores) {}
 
-  Task<void> pause(const Context&, Name target) override { co_return set_paused(target, true); }
-  Task<void> resume(const Context&, Name target) override { co_return set_paused(target, false); }
+  Task<void> pause(const Context& context, Name target) override {
+    return stores_.pause_target(context, target, true);
+  }
+  Task<void> resume(const Context& context, Name target) override {
+    return stores_.pause_target(context, target, false);
+  }
   Result<void> set_workers(Name, std::size_t) override { return not_built(); }
   Result<void> set_remote(const GroupConfig&) override { return not_built(); }
   Result<void> set_reads_suspended(Name target, bool is_suspended) override {
@@ -43,13 +48,11 @@ class LogRoles final : public Targets, public Failover, public OtherNodes {
   Task<MoveReport> move_primary(const Context& context, const MoveOptions& options) override {
     return stores_.move_primary(context, options);
   }
-  Task<void> pause_failover(const Context&) override {
-    stores_.pause_failover(true);
-    co_return Result<void>();
+  Task<void> pause_failover(const Context& context) override {
+    return stores_.pause_failover(context, true);
   }
-  Task<void> resume_failover(const Context&) override {
-    stores_.pause_failover(false);
-    co_return Result<void>();
+  Task<void> resume_failover(const Context& context) override {
+    return stores_.pause_failover(context, false);
   }
   void set_configured_primary(Name) override {}
 
@@ -63,26 +66,45 @@ class LogRoles final : public Targets, public Failover, public OtherNodes {
   }
 
  private:
-  Result<void> set_paused(Name target, bool is_paused) {
-    GODWIT_TRY(log::Member* const member, stores_.find_target(target));
-    member->set_paused(is_paused);
-    return {};
-  }
-
   log::ReplicaSet& stores_;
 };
 
 /// Every acknowledged write is in the log, so a stop waits only for the targets and the installs.
 class LogShutdown final : public Shutdown {
  public:
-  explicit LogShutdown(log::PrimaryGroup& group) : group_(group) {}
+  /// `nodes` is null if this process serves all stores.
+  LogShutdown(log::PrimaryGroup& group, LogNodes* nodes) : group_(group), nodes_(nodes) {}
 
   void begin() override {}
-  asio::awaitable<void> hand_over(Duration) override { co_return; }
+  asio::awaitable<void> hand_over(Duration drain_for) override {
+    constexpr Duration kMinTimeout = std::chrono::seconds(10);
+    if (nodes_ == nullptr) co_return;
+    const Context context = Context(group_.world()).with_timeout(std::max(drain_for, kMinTimeout));
+    co_await nodes_->stores().hand_over(context);
+    co_await nodes_->server().drain(context.with_timeout(kMinTimeout));
+  }
   asio::awaitable<void> drain(const Context& context) override {
     return group_.stores().drain(context);
   }
   asio::awaitable<CloseReport> finish() override {
+    const Context unlimited(group_.world());
+    if (nodes_ != nullptr) co_await nodes_->stores().stop_serving(unlimited);
+    has_finished_ = true;
+    co_return report();
+  }
+  asio::awaitable<CloseReport> await_callers(const Context& context, Callers callers) override {
+    while (callers.are_running() && co_await context.sleep(std::chrono::milliseconds(5))) {
+    }
+    co_await drain(context);
+    co_return report();
+  }
+  std::uint64_t count_unanswered_writes(const OwnKeys&) override { return report().in_doubt; }
+  [[nodiscard]] bool has_finished() const { return has_finished_; }
+
+ private:
+  /// Another node's primary does its own work.
+  CloseReport report() const {
+    if (!group_.stores().has_primary()) return {.drained = true};
     CloseReport report{.in_doubt = group_.replica().journal().unapplied()};
     for (const TargetStatus& target : group_.status().targets) {
       if (!target.caught_up || target.dead_letters > 0)
@@ -91,20 +113,12 @@ class LogShutdown final : public Shutdown {
     }
     report.drained =
         report.in_doubt + group_.replica().installer().backlog() == 0 && report.backlogs.empty();
-    co_return report;
-  }
-  asio::awaitable<CloseReport> await_callers(const Context& context, Callers callers) override {
-    while (callers.are_running() && co_await context.sleep(std::chrono::milliseconds(5))) {
-    }
-    co_await drain(context);
-    co_return co_await finish();
-  }
-  std::uint64_t count_unanswered_writes(const OwnKeys&) override {
-    return group_.replica().journal().unapplied();
+    return report;
   }
 
- private:
   log::PrimaryGroup& group_;
+  LogNodes* const nodes_;
+  bool has_finished_ = false;
 };
 
 log::MemberOptions options_of(const GroupConfig& config, const StoreConfig& store,
@@ -123,15 +137,18 @@ log::MemberOptions options_of(const GroupConfig& config, const StoreConfig& stor
       .sync_timeout = store.sync_timeout > Duration() ? store.sync_timeout : std::chrono::days(365),
       .check_interval = config.health_check_interval,
       .check_timeout = config.health_check_timeout,
-      .scrub_interval = config.scrub_interval.value_or(scrub_interval)};
+      .scrub_interval = config.scrub_interval.value_or(scrub_interval),
+      .bandwidth = transfer::BandwidthTimetable::parse(store.bandwidth)
+                       .value_or(transfer::BandwidthTimetable())};
 }
 
-log::GroupOptions options_of(const GroupConfig& config) {
+log::GroupOptions options_of(const GroupConfig& config, const LogTuning& tuning) {
   const log::Policy policy{.mode = config.mode,
                            .min_sync_replicas = config.min_sync_replicas,
                            .degrades = config.on_insufficient_acks == OnInsufficientAcks::degrade,
                            .fails_over = config.failover.automatic,
-                           .replays = config.diverged_writes == DivergedWrites::replay};
+                           .replays = config.diverged_writes == DivergedWrites::replay,
+                           .pause_after_loss = tuning.pause_after_loss};
   return {.stores = {policy, config.failover},
           .read_preference = config.read_preference,
           .region = config.region,
@@ -148,30 +165,46 @@ class LogGroup final : public OpenGroup {
       : world_(world), setup_(std::move(setup)), failures_(world, setup_.log) {}
 
   Task<void> open(const Context& context, const GroupConfig& config) {
-    std::vector<StoreConfig> ordered = config.stores;
-    std::ranges::stable_sort(ordered, {}, [&config](const StoreConfig& store) {
-      return std::pair(store.name != config.configured_primary, store.priority);
-    });
     std::vector<log::ReplicaSet::Setup> stores;
-    for (const StoreConfig& store : ordered) {
+    for (const StoreConfig& store : by_priority(config)) {
+      if (!store.node.empty()) continue;
       const LogGroupSetup::Member& member = setup_.members.at(store.name);
       const auto open_catalog = [&] { return setup_.engine.open(member.catalog_directory, {}); };
       GODWIT_CO_TRY(databases_.emplace_back(), co_await run_blocking(world_, open_catalog));
       stores.push_back({*member.store, *databases_.back(),
                         options_of(config, store, member.store->capabilities(), setup_.tuning)});
     }
-    const log::GroupOptions options = options_of(config);
-    GODWIT_CO_TRY(group_,
-                  co_await log::PrimaryGroup::open(context, std::move(stores), options, failures_));
+    const log::GroupOptions options = options_of(config, setup_.tuning);
+    std::optional<log::Cluster> cluster;
+    if (setup_.nodes) {
+      const auto describe = [&](const StoreConfig& store) {
+        return options_of(config, store, {}, {});
+      };
+      GODWIT_CO_TRY(log::Cluster others, cluster_of(config, *setup_.nodes, describe));
+      cluster.emplace(std::move(others));
+    }
+    const auto make_set = [&](auto own) -> std::unique_ptr<log::ReplicaSet> {
+      if (!cluster) return std::make_unique<log::LocalSet>(world_, own, options.stores, failures_);
+      return std::make_unique<log::NodeSet>(world_, own.front(), *cluster, options.stores,
+                                            failures_);
+    };
+    GODWIT_CO_TRY(group_, co_await log::PrimaryGroup::open(context, std::move(stores), make_set,
+                                                           options, failures_));
+    if (cluster) nodes_.emplace(*group_, dynamic_cast<log::NodeSet&>(group_->stores()), config);
     roles_.emplace(group_->stores());
     upkeep_ = upkeep_of(*group_);
     archive_ = archive_of(*group_);
-    shutdown_.emplace(*group_);
-    co_return Result<void>();
+    shutdown_.emplace(*group_, nodes_ ? &*nodes_ : nullptr);
+    co_return nodes_ ? in_field("nodes.listen", nodes_->listen(*setup_.nodes)) : Result<void>();
   }
   /// Also closes a group whose `open` has failed.
   Task<void> close() override {
-    if (group_) GODWIT_CO_CHECK(co_await group_->close());
+    if (nodes_) co_await nodes_->stop_listening();
+    if (nodes_ && !shutdown_->has_finished()) {
+      co_await group_->close_within({});
+    } else if (group_) {
+      GODWIT_CO_CHECK(co_await group_->close());
+    }
     co_await run_blocking(world_, [this] { return std::exchange(databases_, {}).size(); });
     Result<void> closed;
     for (const auto& [name, member] : setup_.members) {
@@ -181,10 +214,16 @@ class LogGroup final : public OpenGroup {
     co_return closed;
   }
 
-  group::GroupInterface& objects() override { return *group_; }
+  group::GroupInterface& objects() override {
+    if (nodes_) return nodes_->group();
+    return *group_;
+  }
   Targets& targets() override { return *roles_; }
   Failover& failover() override { return *roles_; }
-  OtherNodes& other_nodes() override { return *roles_; }
+  OtherNodes& other_nodes() override {
+    if (nodes_) return *nodes_;
+    return *roles_;
+  }
   Upkeep& upkeep() override { return *upkeep_; }
   Archive& archive() override { return *archive_; }
   Shutdown& shutdown() override { return *shutdown_; }
@@ -199,6 +238,7 @@ class LogGroup final : public OpenGroup {
   FailureLog failures_;
   std::vector<std::unique_ptr<kv::Database>> databases_;
   std::unique_ptr<log::PrimaryGroup> group_;
+  std::optional<LogNodes> nodes_;
   std::optional<LogRoles> roles_;
   std::unique_ptr<Upkeep> upkeep_;
   std::unique_ptr<Archive> archive_;
@@ -209,7 +249,7 @@ class LogGroup final : public OpenGroup {
 
 Task<std::unique_ptr<OpenGroup>> open_log_group(const Context& context, const GroupConfig& config,
                                                 LogGroupSetup setup) {
-  GODWIT_ASSERT(config.stores.size() == setup.members.size());
+  GODWIT_ASSERT(setup.members.size() == (setup.nodes ? 1 : config.stores.size()));
   auto group = std::make_unique<LogGroup>(context.world(), std::move(setup));
   const Result<void> opened = co_await group->open(context, config);
   if (opened) co_return std::move(group);

@@ -1,9 +1,9 @@
 #pragma once
 
-#include "node/interface/open_group.h"
+#include "node/log_core/log_nodes.h"
 
-// Opens a group on the log (decision 85), if one process serves all its stores. Only tests select
-// this core so far.
+// Opens a group on the log (decision 85), if one process serves all its stores, or each node
+// serves one. Only tests select this core so far.
 namespace godwit::node {
 
 /// The constants that a simulation varies.
@@ -11,6 +11,7 @@ struct LogTuning {
   Bytes max_inline_size = 64 * kKiB;
   std::optional<std::size_t> segments_per_checkpoint = {};
   Bytes reserve_size = kMiB;
+  Duration pause_after_loss = std::chrono::minutes(2);
 };
 
 struct LogGroupSetup {
@@ -22,10 +23,11 @@ struct LogGroupSetup {
   kv::Engine& engine;                          ///< must outlive the group, like `log`
   LogSink& log;
   LogTuning tuning = {};
+  std::optional<NodesSetup> nodes = {};
 };
 
-/// Leaves nothing open on failure. REQUIRES: `setup` has all stores of `config`.
-/// Errors: those of log::ReplicaSet::open, and of the catalog.
+/// Leaves nothing open on failure. REQUIRES: `setup` has all local stores of `config`.
+/// Errors: those of log::ReplicaSet::start, of the catalog, and of http::listen.
 [[nodiscard]] Task<std::unique_ptr<OpenGroup>> open_log_group(const Context& context,
                                                               const GroupConfig& config,
                                                               LogGroupSetup setup);

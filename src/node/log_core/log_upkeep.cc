@@ -13,16 +13,22 @@ struct ReplicationTicket {
   log::Position change;
 };
 
-TargetJob progress_of(const log::Member& target, const ReplicationTicket& job) {
+/// Another node reports only how far its store is complete.
+TargetJob progress_of(log::ReplicaSet& stores, const log::Peer& target,
+                      const ReplicationTicket& job) {
   TargetJob progress{target.name()};
-  log::Replica* const replica = target.replica();
-  if (replica == nullptr || !replica->journal().received().contains(job.change)) return progress;
-  progress.state = JobState::in_progress;
-  const log::Installer& installer = replica->installer();
-  if (!replica->journal().applied().contains(job.change) || installer.is_busy_with(job.status.key))
-    return progress;
-  const auto refusal = installer.refusals().find(job.status.key);
-  if (refusal != installer.refusals().end()) progress.error = refusal->second.error;
+  const std::string& key = job.status.key;
+  if (target.state().complete < job.change) return progress;
+  if (target.is_remote() && log::has_name(target.report().refused_keys, key))
+    progress.error = Error(Code::unavailable, "the target refuses the object");
+  if (const Result<log::Member*> member = stores.find(target.name())) {
+    log::Replica& replica = *(*member)->replica();
+    progress.state = JobState::in_progress;
+    if (!replica.journal().applied().contains(job.change) || replica.installer().is_busy_with(key))
+      return progress;
+    const auto refusal = replica.installer().refusals().find(key);
+    if (refusal != replica.installer().refusals().end()) progress.error = refusal->second.error;
+  }
   progress.state = progress.error ? JobState::failed : JobState::completed;
   return progress;
 }
@@ -33,10 +39,10 @@ class LogUpkeep final : public Upkeep {
 
   Task<ExternalChange> import_change(const Context& context, const std::string& key,
                                      const ChangeHint& hint) override {
-    return group_.scanner_of(group_.stores().primary()).import_change(context, key, hint);
+    return group_.scanner_of(group_.stores().local()).import_change(context, key, hint);
   }
   asio::awaitable<ScanReport> scan(const Context& context) override {
-    return group_.scanner_of(group_.stores().primary()).scan(context);
+    return group_.scanner_of(group_.stores().local()).scan(context);
   }
   Task<std::vector<ObjectLocation>> locate(const Context& context,
                                            const std::string& key) override {
@@ -51,6 +57,15 @@ class LogUpkeep final : public Upkeep {
       GODWIT_CO_TRY(const auto body,
                     co_await member->replica()->catalog().locate(context, current->body().id()));
       if (body && log::has_place(*body)) location.state = CopyState::current;
+    }
+    for (const log::Peer* const store : stores_.peers()) {
+      if (!store->is_remote()) continue;
+      const log::Position change =
+          log::from_message(current ? current->changed_at() : log::format::Position());
+      const bool has_copy = current && store->state().complete >= change &&
+                            !log::has_name(store->report().refused_keys, key);
+      locations.push_back({store->name(), store->options().replica.region,
+                           has_copy ? CopyState::current : CopyState::missing});
     }
     std::ranges::sort(locations, {}, &ObjectLocation::store);
     co_return locations;
@@ -81,7 +96,7 @@ class LogUpkeep final : public Upkeep {
   Task<SyncAllReport> sync(const Context& context, const std::string& name,
                            const ProgressSink& progress) override {
     std::vector<log::Member*> targets = stores_.members();
-    targets.erase(targets.begin());
+    if (stores_.has_primary()) targets.erase(targets.begin());
     if (!name.empty()) {
       GODWIT_CO_TRY(log::Member* const target, stores_.find_target(name));
       targets = {target};
@@ -173,9 +188,9 @@ class LogUpkeep final : public Upkeep {
     JobStatus& status = job.status;
     if (status.completed_at) return status;
     status.targets.clear();
-    for (const log::Member* const member : stores_.members()) {
-      if (member != &stores_.primary()) status.targets.push_back(progress_of(*member, job));
-    }
+    const std::vector<log::Peer*> peers = stores_.peers();
+    for (const log::Peer* const target : std::span(peers).subspan(1))
+      status.targets.push_back(progress_of(stores_, *target, job));
     const auto count = [&status](JobState state) {
       return std::ranges::count(status.targets, state, &TargetJob::state);
     };

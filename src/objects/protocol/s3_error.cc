@@ -10,6 +10,7 @@ namespace {
 S3Code s3_code_of(const Error& error) {
   if (error.code() == Code::not_found && error.reason() == Reason::bucket_deleted)
     return kNoSuchBucket;
+  if (error.reason() == Reason::writes_lost) return kAccessDenied;  // No SDK retries this.
   switch (error.code()) {
     case Code::invalid_argument: return kInvalidRequest;
     case Code::limit_exceeded: return kEntityTooLarge;

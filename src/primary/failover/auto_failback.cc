@@ -8,8 +8,6 @@ namespace godwit::primary {
 namespace {
 
 constexpr Duration kFailbackCheckInterval = std::chrono::seconds(1);
-/// Relapses do not extend the wait beyond this time.
-constexpr Duration kMaxFailbackWait = std::chrono::days(1);
 /// Limits each step of an attempt. It is short because the steps delay writes, and also a failover.
 constexpr Duration kFailbackPatience = std::chrono::seconds(4);
 constexpr Duration kFailbackTimeout = 4 * kFailbackPatience;
@@ -51,13 +49,7 @@ bool AutoFailback::is_pending() const {
   return node_.failover.failback == Failback::automatic && home.is_displaced && !home.is_leaving;
 }
 
-/// Returns the cooldown, doubled for each relapse.
-Duration AutoFailback::wait() const {
-  Duration time = std::max(node_.failover.cooldown, kFailbackCheckInterval);
-  for (std::uint32_t i = 0; i < state_.failbacks.relapses && time < kMaxFailbackWait; ++i)
-    time = std::min(2 * time, kMaxFailbackWait);
-  return time;
-}
+Duration AutoFailback::wait() const { return state_.failbacks.wait(node_.failover.cooldown); }
 
 /// Returns nullopt unless this node serves the primary, and the configured primary is ready.
 std::optional<AutoFailback::Streak> AutoFailback::current_streak() const {

@@ -10,31 +10,6 @@
 namespace godwit::primary {
 namespace {
 
-void count_failover(FailoverCount& failovers, WallTime now) {
-  const auto today = WallTime(std::chrono::floor<std::chrono::days>(now.time_since_epoch()));
-  if (failovers.day != today) failovers = {.day = today};
-  failovers.last = now;
-  failovers.that_day += 1;
-}
-
-/// Records what the move that is about to end the epoch of `state` means for automatic failback.
-void track_failback(GroupState& state, const MoveOptions& move, WallTime now) {
-  constexpr Duration kProbation = std::chrono::days(1);
-  FailbackCount& failbacks = state.failbacks;
-  const bool is_failover = move.kind == MoveKind::failover;
-  if (is_failover || move.is_temporary) {
-    state.edit(state.primary).is_displaced = true;
-    const WallTime returned = std::exchange(failbacks.last, WallTime());
-    if (returned == WallTime()) return;
-    if (is_failover) ++failbacks.relapses;
-    if (now - returned >= kProbation) failbacks.relapses = 0;
-  } else if (move.automatic) {
-    failbacks.last = now;
-  } else {
-    state.cancel_failback();
-  }
-}
-
 /// Prepares `state` for a coordinator that has been empty since this process started, such as a new
 /// witness. The state then comes from a node's disk, and the primary may have dropped any target
 /// while that node was down.
@@ -206,12 +181,9 @@ Task<void> PrimaryRole::move(const Context& context, GroupState from, const std:
     const bool is_failback = options.automatic && options.kind == MoveKind::switchover;
     if (is_failback && (state.failover_is_paused || !state.member(to).is_displaced))
       return fail(Code::precondition_failed, "an operator has stopped the failback");
-    track_failback(state, options, world_.wall_now());
+    state.count_move(options, world_.wall_now());
     options_.promote(state, to, options.kind);
-    if (options.kind == MoveKind::failover) {
-      count_failover(state.failovers, world_.wall_now());
-      if (options_.may_hide_changes) state.record_force();
-    }
+    if (options.kind == MoveKind::failover && options_.may_hide_changes) state.record_force();
     if (options_.record_move) options_.record_move(state, options);
     return {};
   };

@@ -3,7 +3,7 @@
 #include <set>
 
 #include "base/checksum.h"
-#include "log/group/primary_group.h"
+#include "log/nodes/node_group.h"
 #include "sim/region.h"
 
 namespace godwit::swarm {
@@ -48,7 +48,9 @@ asio::awaitable<std::vector<std::string>> needless_spares(Context context,
 
 asio::awaitable<std::multimap<std::string, std::string>> review_items_of(
     Context context, group::GroupInterface& group) {
-  log::Replica& primary = dynamic_cast<log::PrimaryGroup&>(group).replica();
+  const auto* const routed = dynamic_cast<log::NodeGroup*>(&group);
+  log::Replica& primary =
+      (routed != nullptr ? routed->own() : dynamic_cast<log::PrimaryGroup&>(group)).replica();
   const std::string all_keys;
   const log::RowKey first{log::format::REVIEW, ""};
   const auto rows = (co_await primary.catalog().scan(context, all_keys, first, SIZE_MAX)).value();

@@ -28,18 +28,23 @@ class SimLogGroup final : public SimGroup {
   Task<void> close() override { return group_->close(); }
 
   const GroupState* state() const override {
+    if (log::NodeSet* const nodes = node_set()) return &nodes->roles().state();
     log::ReplicaSet& stores = dynamic_cast<log::PrimaryGroup&>(group_->objects()).stores();
     if (const log::Leader* const leader = stores.current_leader()) {
       const log::format::EpochRecord& record = leader->record();
       state_.epoch = record.moves() + 1;
-      state_.primary = record.primary().empty() ? stores.primary().name() : record.primary();
+      state_.primary = record.primary().empty() ? stores.local().name() : record.primary();
       state_.failovers.that_day = static_cast<std::uint32_t>(record.last_failover());
       state_.is_forced =
           record.last_failover() > 0 && record.last_unproven() >= record.last_failover();
     }
     return &state_;
   }
-  bool is_serving() override { return objects().status().primary_health == Health::healthy; }
+  bool is_serving() override {
+    if (const log::NodeSet* const nodes = node_set())
+      return nodes->current_leader() != nullptr && nodes->lease().check_serving();
+    return objects().status().primary_health == Health::healthy;
+  }
   Task<void> add_target(const Context& /*context*/, std::string /*name*/,
                         std::unique_ptr<Store> /*store*/) override {
     co_return fail(Code::unsupported, "a group on the log cannot change its members yet");
@@ -47,6 +52,11 @@ class SimLogGroup final : public SimGroup {
   std::map<std::string, std::uint64_t> last_write_ids() const override { return {}; }
 
  private:
+  [[nodiscard]] log::NodeSet* node_set() const {
+    auto* const nodes = dynamic_cast<node::LogNodes*>(&group_->other_nodes());
+    return nodes != nullptr ? &nodes->stores() : nullptr;
+  }
+
   const std::unique_ptr<node::OpenGroup> group_;
   mutable GroupState state_;
 };
@@ -60,7 +70,17 @@ Task<std::unique_ptr<SimGroup>> open_log_group(const Context& context, GroupSetu
     parts.members[name] = {std::move(store), setup.config.data_dir + "/catalog-" + name};
   parts.tuning.max_inline_size = tuning.max_inline_size;
   parts.tuning.segments_per_checkpoint = tuning.segments_per_checkpoint;
+  parts.tuning.pause_after_loss = tuning.pause_after_loss;
   parts.tuning.reserve_size = kKiB;
+  if (!setup.config.remote_stores().empty()) {
+    parts.nodes.emplace(*setup.coordinator, setup.has_shared_coordinator ? "etcd" : "",
+                        log::Transports{setup.to_nodes, setup.to_nodes}, setup.hosting.listen,
+                        http::ServerOptions());
+    constexpr std::array kPreferences{ReadPreference::primary, ReadPreference::nearest,
+                                      ReadPreference::secondary};
+    if (setup.varies_read_preference)
+      setup.config.read_preference = kPreferences[context.world().random() % kPreferences.size()];
+  }
   GODWIT_CO_TRY(auto group, co_await node::open_log_group(context, setup.config, std::move(parts)));
   co_return std::make_unique<SimLogGroup>(std::move(group));
 }

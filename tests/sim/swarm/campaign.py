@@ -164,7 +164,8 @@ def check_simulator(simulator, runs):
                 for run in runs[::100] if simulator.run(run.seed).trace != run.trace]
     if len(runs) >= len(FIRST_SEEDS) and not simulator.without and "strict" not in runs[0].ingredients:
         taken = {mark for run in runs for mark in run.marks}
-        kinds = ("lost_disks", "second_writer", "one_store", "local_targets", "owners", "directories")
+        kinds = ("lost_disks", "second_writer", "one_store", "local_targets", "log_nodes", "owners",
+                 "directories")
         kind = next((f"_{name}" for name in kinds if name in runs[0].ingredients), "")
         if "local_targets" in runs[0].ingredients and kind != "_local_targets":
             kind += "_on_log"

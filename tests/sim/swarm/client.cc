@@ -385,6 +385,8 @@ Response Client::decode(const Request& request, const S3Response& received,
       story_.exemptions().excuse(Exemption::partial_bucket_change);
     }
   }
+  if (response.error == "AccessDenied" && received.body.contains("may have lost recent writes"))
+    response.status = Status::declined;
   if (request.key.starts_with(kRefusedPrefix) && request.verb <= kLastWrite &&
       (response.error == "InvalidRequest" || response.error == "NotImplemented") &&
       story_.exemptions().excuse(Exemption::refusal_passed_on)) {

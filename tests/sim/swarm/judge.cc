@@ -148,7 +148,8 @@ class Judge {
     for (const auto& [name, operations] : buckets_) {
       // The home group holds a part of a roaming bucket's state in any case.
       if (!expectations_.failovers.empty() && !name.starts_with(kRoamingPrefix))
-        ordered_[""].push_back(subject_of("bucket " + name, BucketModel{&exemptions_}, operations));
+        ordered_[stream_of(name)].push_back(
+            subject_of("bucket " + name, BucketModel{&exemptions_}, operations));
     }
     for (const auto& [id, operations] : access_keys_) {
       const std::string name = "access key " + id;
@@ -168,6 +169,11 @@ class Judge {
  private:
   /// Returns true if further violations do not matter.
   [[nodiscard]] bool is_decided() const { return exemptions_.is_trial() && !violations_.empty(); }
+
+  /// Returns a name that is the same for all buckets that share their recovery points.
+  [[nodiscard]] std::string stream_of(const std::string& bucket) const {
+    return expectations_.recovers_per_bucket || bucket.starts_with(kRoamingPrefix) ? bucket : "";
+  }
 
   [[nodiscard]] Failovers failovers_of(const std::string& bucket) const {
     if (!bucket.starts_with(kRoamingPrefix)) return expectations_.failovers;
@@ -301,7 +307,7 @@ class Judge {
     if (failovers_of(bucket).empty()) return check(name, model, operations);
     JudgedSubject subject = subject_of(name, model, operations);
     subject.may_expire = model.expires_after.has_value();
-    ordered_[bucket.starts_with(kRoamingPrefix) ? bucket : ""].push_back(std::move(subject));
+    ordered_[stream_of(bucket)].push_back(std::move(subject));
   }
 
   template <class Model>
@@ -338,7 +344,7 @@ class Judge {
   std::map<std::pair<std::string, std::string>, Operations> keys_;  ///< by bucket and key
   std::map<std::string, Operations> buckets_;
   std::map<std::string, Operations> access_keys_;
-  /// The subjects that share recovery points: those of each roaming bucket, and all others ("").
+  /// The subjects that share recovery points, by `stream_of`.
   std::map<std::string, std::vector<JudgedSubject>> ordered_;
   std::vector<Violation> violations_;
 };

@@ -335,16 +335,17 @@ asio::awaitable<void> Nemesis::crash_in_recovery(Node& node) {
 void Nemesis::lose_data_dir(Node& node) {
   const bool is_lost = restarts_.chance(70);
   // After the loss of its log, a store cannot tell an outdated catalog from the current one.
-  const bool is_restored =
-      restarts_.chance(30) && first_catalog_ && !plan_.has(Ingredient::folder_deleted);
+  const bool is_restored = restarts_.chance(30) && first_catalogs_.contains(node.name) &&
+                           !plan_.has(Ingredient::folder_deleted);
   if (!plan_.has(Ingredient::data_dir_lost)) return;
-  if (!first_catalog_) first_catalog_ = node.engine;
+  first_catalogs_.try_emplace(node.name, node.engine);
   if (!is_lost) return;
   const char* const event = is_restored ? "an outdated catalog returns" : "the data_dir is lost";
   story_.add(event);
   world_.mark(event);
   sim::write_image(sim::disk_of(node), sim::data_dir_of(node), {});
-  node.engine = is_restored ? *first_catalog_ : kv::SimEngine([this] { return world_.random(); });
+  node.engine = is_restored ? first_catalogs_.at(node.name)
+                            : kv::SimEngine([this] { return world_.random(); });
   node.engine.faults() = {};
 }
 

@@ -76,7 +76,7 @@ class Nemesis {
   std::size_t changes_ = 0;  ///< of `watched_store_`
   ConditionVariable changed_;
   Dice restarts_{plan_.seed, "restarts"};
-  std::optional<kv::SimEngine> first_catalog_;  ///< as the first process has left it
+  std::map<std::string, kv::SimEngine> first_catalogs_;  ///< as the first process has left it
   std::size_t crashes_ = 0;
 };
 

@@ -26,7 +26,8 @@ sim::LogTuning draw_tuning(const Plan& plan) {
   Dice dice(plan.seed, "tuning");
   const Bytes unusual = dice.chance(50) ? 0 : 64 * kKiB;
   return {.max_inline_size = dice.chance(75) ? kSmallInlineLimit : unusual,
-          .segments_per_checkpoint = dice.any_of(std::to_array<std::size_t>({2, 4, 8, 64}))};
+          .segments_per_checkpoint = dice.any_of(std::to_array<std::size_t>({2, 4, 8, 64})),
+          .pause_after_loss = dice.chance(50) ? 0s : 2s};
 }
 
 asio::awaitable<void> OneStore::until_settled() {
@@ -37,7 +38,8 @@ asio::awaitable<std::optional<Violation>> OneStore::check_spares(std::size_t cra
   constexpr std::size_t kSparesPerCrash = 2;
   for (const std::string& name : node().config) {
     const std::unique_ptr<Store> store = cluster_.view_of(name);
-    const std::vector<std::string> spares = co_await needless_spares(context_, node(), *store);
+    const std::vector<std::string> spares =
+        co_await needless_spares(context_, cluster_.node_of(name), *store);
     if (!spares.empty()) context_.world().mark("a needless spare remains");
     if (spares.size() <= kSparesPerCrash * crashes) continue;
     co_return Violation{
@@ -102,6 +104,8 @@ asio::awaitable<std::optional<Violation>> OneStore::compare(std::string name, Co
     // A body whose name the store refuses stays below `.godwit/`.
     // The judges of backups and of outages read their objects on their own.
     if (path.contains("/backup/") || path.contains("/probe")) continue;
+    // The objects of a roaming bucket can be in the stores of another group.
+    if (path.starts_with(kRoamingPrefix)) continue;
     if (read == stored || may_be_encrypted || path.contains(kRefusedPrefix)) continue;
     const auto is_undecided_put = [&](const Operation& each) {
       return each.request.verb <= Verb::restore && !each.is_decided() &&

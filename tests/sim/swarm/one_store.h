@@ -30,7 +30,7 @@ class OneStore {
       sim::Cluster::Names lost, bool can_commit);
 
  private:
-  [[nodiscard]] sim::Cluster::Node& node() { return cluster_.nodes().front(); }
+  [[nodiscard]] sim::Cluster::Node& node() { return cluster_.node_of(cluster_.primary()); }
 
   /// The contents that clients have read, and those of a store, by path.
   using Contents = std::map<std::string, std::pair<std::string, std::string>>;

@@ -106,6 +106,7 @@ constexpr auto kIngredients = std::to_array<IngredientRow>({
     {"narrow_links", 10},
     {"one_store", 0},
     {"local_targets", 0},
+    {"log_nodes", 0, kEtcd},
     {"data_dir_lost", 0},
     {"crash_in_recovery", 0},
     {"no_conditions", 0},
@@ -185,6 +186,19 @@ void prepare_amnesia(Plan& plan) {
   if (drawn.contains(machine_restored)) drawn.erase(takeover);  // the catalogs are elsewhere
   if (!drawn.contains(folder_deleted) && !drawn.contains(store_restored))
     drawn.erase(while_running);
+}
+
+/// Removes the ingredients that the log does not have yet, and adds those that only the log has.
+void prepare_log_nodes(Plan& plan, const Ingredients& required) {
+  using enum Ingredient;
+  if (!required.contains(log_nodes)) return;
+  for (const Ingredient each :
+       {joining, leaving, siblings, vault, shards, takeover, direct_writer}) {
+    if (!required.contains(each)) plan.drawn.erase(each);
+  }
+  for (const Ingredient each : {data_dir_lost, no_conditions, no_copies}) {
+    if (Dice(plan.seed, name_of(each)).chance(25)) plan.drawn.insert(each);
+  }
 }
 
 /// Removes the ingredients that need stores in memory.
@@ -321,6 +335,7 @@ Plan draw_strict(std::uint64_t seed, const Ingredients& required) {
             .stores = dice.chance(70) ? 2U : 3U,
             .has_node_per_store = dice.chance(75),
             .drawn = required};
+  plan.has_node_per_store |= required.contains(log_nodes);
   plan.drawn.insert({strict, narrow_links, large_upload, busy_link});
   for (const Ingredient each : {versions, multipart}) {
     if (dice.chance(25)) plan.drawn.insert(each);
@@ -461,7 +476,8 @@ Plan Plan::draw(std::uint64_t seed, const Ingredients& required) {
   if (required.contains(Ingredient::lost_disks)) return draw_jobs(seed, required);
   if (required.contains(Ingredient::second_writer)) return draw_writers(seed, required);
   if (required.contains(Ingredient::local_targets)) return draw_local_targets(seed, required);
-  if (required.lower_bound(Ingredient::one_store) != required.lower_bound(Ingredient::strict))
+  if (required.lower_bound(Ingredient::one_store) != required.lower_bound(Ingredient::strict) &&
+      !required.contains(Ingredient::log_nodes))
     return draw_one_store(seed, required);
   if (required.contains(Ingredient::directories) && !required.contains(Ingredient::power_loss)) {
     Ingredients more = required;
@@ -483,6 +499,7 @@ Plan Plan::draw(std::uint64_t seed, const Ingredients& required) {
   }
   plan.drawn = required;
   draw_ingredients(plan);
+  prepare_log_nodes(plan, required);
   prepare_amnesia(plan);
   draw_episodes(dice, plan);
   for (const Ingredient each : required) {

@@ -123,6 +123,10 @@ std::string problem_in(const GroupStatus& status, const std::string& primary,
   return "";
 }
 
+bool has_doubts(const Cluster::Node& node) {
+  return node.is_up && node.replicas().status().in_doubt > 0;
+}
+
 bool has_undelivered_events(const Cluster::Node* node) {
   return node->gateway->metrics().events[Subscriber::kWebhook].waiting > 0;
 }
@@ -137,6 +141,8 @@ class Run {
     const bool has_ended = world_.run(play());
     if (!has_ended) violate("the run never ends");
     for (const std::string& key : cluster_.keys_written_at_home()) {
+      // The name of a segment does not tell which buckets have written to it.
+      if (plan_.is_on_log() && key.starts_with(kOwnKeys)) continue;
       if (!may_be_at_home(key)) violate("data leaves its location", key);
     }
     std::ranges::move(judge(client_.history(), expectations(), &exemptions_),
@@ -244,8 +250,10 @@ class Run {
     const auto refuses = [](const Cluster::Node& node) {
       return node.is_up && node.replicas().status().refusal.has_value();
     };
-    // The log records no incidents yet.
-    if (plan_.is_on_log() || std::ranges::any_of(cluster_.nodes(), refuses)) return "";
+    // A single process on the log records no incidents yet.
+    if ((plan_.is_on_log() && !plan_.has_node_per_store) ||
+        std::ranges::any_of(cluster_.nodes(), refuses))
+      return "";
     std::optional<IncidentLog> first;
     for (const Cluster::Node& node : cluster_.nodes()) {
       if (!node.is_up) continue;
@@ -280,7 +288,7 @@ class Run {
   /// Reads the entries that await review in all stores, including those that have left.
   asio::awaitable<void> read_archives() {
     if (plan_.is_on_log()) {
-      Cluster::Node& node = cluster_.nodes().front();
+      Cluster::Node& node = cluster_.node_of(cluster_.primary());
       const auto items = co_await review_items_of(Context(*node.world), node.replicas());
       for (const auto& [key, digest] : items) archived_.emplace(key, client_.content_of(digest));
       co_return;
@@ -314,7 +322,8 @@ class Run {
                           .lifecycle_day = kShortDay,
                           .failovers = failovers(),
                           .home_failovers = failovers(Cluster::kHomeGroup),
-                          .archive = {recovery_time_, std::bind_front(&Run::is_archived, this)}};
+                          .archive = {recovery_time_, std::bind_front(&Run::is_archived, this)},
+                          .recovers_per_bucket = plan_.is_on_log()};
     if (plan_.has(Ingredient::stale_reads)) expected.max_staleness = kMaxStaleness;
     if (!plan_.has_primary()) expected.promise = Promise::last_write_wins;
     return expected;
@@ -502,9 +511,6 @@ class Run {
       std::string difference = co_await find_difference(group);
       if (difference.empty()) exemptions_.excuse(Exemption::late_status);
       // `problem_in` excuses one write in doubt per hole, but that write may be of another key.
-      const auto has_doubts = [](const Cluster::Node& node) {
-        return node.is_up && node.replicas().status().in_doubt > 0;
-      };
       if (!difference.empty() && std::ranges::any_of(cluster_.nodes(), has_doubts)) {
         co_await sleep(cluster_.options().timeouts.late_write_window);
         difference = co_await find_difference(group);
@@ -610,8 +616,7 @@ class Run {
     co_await workload_.read_everything();
     if (plan_.is_on_log()) {
       // A late request can change a plain object, as long as the status reports that doubt.
-      if (cluster_.nodes().front().replicas().status().in_doubt > 0)
-        co_await one_store_.until_settled();
+      if (std::ranges::any_of(cluster_.nodes(), has_doubts)) co_await one_store_.until_settled();
       if (auto violation = co_await one_store_.check_plain_objects(disaster_.victims(),
                                                                    disaster_.permits_writes()))
         violations_.push_back(*std::move(violation));

@@ -1,4 +1,4 @@
-#include "node/calls/call_codec.h"
+#include "codec/codec.h"
 
 #include <fmt/format.h>
 #include <google/protobuf/io/coded_stream.h>
@@ -10,7 +10,7 @@
 #include "base/version.h"
 #include "http/calls.h"
 
-namespace godwit::node::codec {
+namespace godwit::codec {
 namespace {
 
 using Input = google::protobuf::io::CodedInputStream;
@@ -159,4 +159,4 @@ Task<Frame> Frame::read_from(Body& body, Bytes max_size) {
   co_return frame;
 }
 
-}  // namespace godwit::node::codec
+}  // namespace godwit::codec

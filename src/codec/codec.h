@@ -14,16 +14,17 @@
 #include "base/public_enums.h"
 #include "world/body.h"
 
-// Encodes the arguments and results of calls (calls.h) as Protocol Buffers messages. The C++ types
+// Encodes the arguments and results of calls as Protocol Buffers messages. The C++ types
 // are the schema, so a new field cannot be forgotten:
 //
 //   struct, argument list         a message, whose Nth member has the field number N
 //   integer, bool, enum, time     a varint
+//   generated message             itself
 //   optional, vector, map         an optional or a repeated field; a map's entry is a message
 //
 // Other fields are omitted if they are zero or empty, and are read as such if they are missing. A
 // release may therefore append a member whose zero means the old behaviour.
-namespace godwit::node::codec {
+namespace godwit::codec {
 
 /// A field that has a meaning only in its own process, and is not sent.
 template <class T>
@@ -31,6 +32,8 @@ concept Local =
     std::is_pointer_v<T> || std::same_as<T, std::stop_token> || std::same_as<T, ProgressSink>;
 template <class T>
 concept Optional = requires(T value) { value.has_value(); };
+template <class T>
+concept Generated = requires(T value) { value.SerializeAsString(); };
 template <class T>
 concept Repeated = std::ranges::range<T> && !std::same_as<T, std::string>;
 
@@ -84,6 +87,8 @@ void add_value(std::string& message, std::uint32_t number, const T& value, IfZer
     append(message, {number, fixed64, std::bit_cast<std::uint64_t>(value)}, if_zero);
   } else if constexpr (std::same_as<T, std::string>) {
     append(message, {number, bytes, 0, value}, if_zero);
+  } else if constexpr (Generated<T>) {
+    add_value(message, number, value.SerializeAsString(), if_zero);
   } else if constexpr (requires { typename T::clock; }) {
     add_value(message, number, value.time_since_epoch(), if_zero);
   } else if constexpr (requires { typename T::period; }) {
@@ -176,6 +181,9 @@ class Decoder {
       value = std::bit_cast<double>(as(fixed64, field).integer);
     } else if constexpr (std::same_as<T, std::string>) {
       value = as(bytes, field).bytes;
+    } else if constexpr (Generated<T>) {
+      const std::string_view message = as(bytes, field).bytes;
+      require(value.ParseFromArray(message.data(), static_cast<int>(message.size())));
     } else if constexpr (requires { typename T::period; }) {
       using Ticks = std::chrono::duration<typename T::rep, typename T::period>;
       value = T(Ticks(static_cast<typename T::rep>(as(varint, field).integer)));
@@ -240,4 +248,4 @@ struct Frame {
 };
 inline constexpr Bytes kMaxFrameSize = 64 * kMiB;
 
-}  // namespace godwit::node::codec
+}  // namespace godwit::codec

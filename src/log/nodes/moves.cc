@@ -1,0 +1,378 @@
+#include "log/nodes/moves.h"
+
+#include <fmt/core.h>
+
+#include "log/group/status.h"
+
+namespace godwit::log {
+
+using namespace std::chrono_literals;
+
+Task<void> NodeSet::Moves::act() {
+  if (set_.duty_ != Duty::following && set_.duty_epoch_ != from_.epoch) co_await resign();
+  GODWIT_CO_CHECK(set_.check_not_displaced());
+  if (set_.has_primary() && set_.duty_ == Duty::following) {
+    set_.duty_ = Duty::preparing;
+    set_.duty_epoch_ = from_.epoch;
+    set_.local().set_check_interval(set_.options_.failover.check_interval);
+  }
+  const bool is_lost = set_.has_primary()
+                           ? set_.local().is_down_for(set_.options_.failover.detection_window)
+                           : set_.lease_.is_primary_lost();
+  if (is_lost) {
+    GODWIT_CO_CHECK(check_automatic_failover());
+    const MoveOptions automatic{.kind = MoveKind::failover, .automatic = true};
+    const Result<MoveReport> moved = co_await fail_over(automatic);
+    // An attempt that comes too early, or just too late, is no obstacle.
+    const Duration patience = 3 * set_.lease_.patience();
+    const bool has_lasted =
+        set_.has_primary() ? set_.local().is_down_for(patience) : set_.lease_.silence() > patience;
+    if (moved || (moved.error().retry() == Retry::later && !has_lasted)) co_return Result<void>();
+    co_return fail(moved.error());
+  }
+  if (!set_.has_primary() || !set_.local().is_available() || set_.has_stopped_)
+    co_return Result<void>();
+  if (!set_.leader_ || set_.is_superseded_) {
+    const Result<void> begun = co_await take_up();
+    if (!begun && !from_.successor.empty()) GODWIT_CO_CHECK(co_await consider_offer());
+    co_return begun;
+  }
+  co_return co_await (from_.successor.empty() ? return_role() : consider_offer());
+}
+
+asio::awaitable<void> NodeSet::Moves::resign() {
+  set_.duty_ = Duty::resigning;
+  co_await set_.end_epoch();
+  set_.local().set_check_interval(std::nullopt);
+  set_.candidacy_.reset();
+  set_.duty_ = Duty::following;
+  if (set_.observers_.on_epoch) set_.observers_.on_epoch();
+  set_.changed_.notify_all();
+}
+
+// Beginning an epoch.
+
+/// Returns the stores that may take over, by priority. A store that fails counts as unreached.
+asio::awaitable<std::vector<Candidate>> NodeSet::Moves::ask_all(
+    std::function<Task<LogState>(const Context&, Peer&)> ask) {
+  std::map<std::string, Candidate> answers;
+  const auto call = [&](Peer& store) -> asio::awaitable<void> {
+    std::optional<LogState> log;
+    if (store.is_available()) {
+      const Context limited = context().with_timeout(store.options().check_timeout);
+      Result<LogState> answer = co_await ask(limited, store);
+      answer ? void(log = *std::move(answer)) : store.check_soon();
+    }
+    answers[store.name()] = candidate_of(store, log);
+  };
+  TaskGroup calls(set_.world_.executor());
+  for (Peer* const store : set_.peers()) {
+    if (!store->options().is_read_replica) calls.spawn(call(*store));
+  }
+  co_await calls.join();
+  std::vector<Candidate> stores;
+  for (const std::string& name : set_.stores_) {
+    if (answers.contains(name)) stores.push_back(answers.at(name));
+  }
+  co_return stores;
+}
+
+/// A repeated attempt keeps its epoch, and so costs the stores no write.
+Task<std::vector<Candidate>> NodeSet::Moves::collect_promises() {
+  std::uint64_t taken = std::max(set_.state().log_epoch, from_.epoch * kEpochsPerPrimary);
+  for (bool is_refused = false;;) {
+    if (!set_.candidacy_ || set_.candidacy_->number <= taken)
+      set_.candidacy_ = {taken + 1, set_.world_.random()};
+    const Epoch epoch = *set_.candidacy_;
+    const auto promise = [&](const Context& limited, Peer& store) -> Task<LogState> {
+      GODWIT_CO_TRY(LogState log, co_await store.target().promise(limited, epoch));
+      is_refused |= log.promised != epoch;
+      if (log.promised != epoch) taken = std::max(taken, log.promised.number);
+      co_return log;
+    };
+    std::vector<Candidate> stores = co_await ask_all(promise);
+    GODWIT_CO_CHECK(context().check());
+    if (!std::exchange(is_refused, false)) co_return stores;
+  }
+}
+
+Task<void> NodeSet::Moves::take_up() {
+  // The other nodes may be starting too, and can prove that no write is lost.
+  constexpr Duration kStartPatience = 1500ms;
+  if (set_.local().options().is_read_replica) {
+    co_return fail(Error(Code::invalid_argument, "the config makes the primary a read replica")
+                       .with_hint("restore the config, and switch over first"));
+  }
+  if (set_.leader_) set_.duty_ = Duty::preparing;
+  co_await set_.end_epoch();
+  if (std::ranges::any_of(set_.others_, &RemoteNode::is_opening)) co_return Result<void>();
+  GODWIT_CO_TRY(const std::vector<Candidate> stores, co_await collect_promises());
+  const Candidate& own = *std::ranges::find(stores, from_.primary, &Candidate::name);
+  if (!own.is_reached) co_return Result<void>();
+  from_ = set_.state();
+  const Appointment appointment = set_.roles_.appointment();
+  const Result<Succession> plan = plan_appointed(set_.policy(), stores, appointment);
+  const auto is_behind = [&own](const Candidate& other) { return other.complete <= own.complete; };
+  const bool has_commits = !appointment.has_moved && own.has_log() &&
+                           own.received.epoch.number == appointment.last_epoch &&
+                           std::ranges::all_of(stores, is_behind);
+  set_.duty_ = !plan && has_commits ? Duty::reading : Duty::preparing;
+  const bool is_early = set_.world_.mono_now() < set_.served_ + kStartPatience;
+  if (is_early && !appointment.has_moved && (!plan || !plan->is_proven)) co_return Result<void>();
+  GODWIT_CO_CHECK(plan);
+  if (plan->successor == own.name) co_return co_await begin(*plan);
+  set_.world_.mark("an appointed primary passes its role to a more complete log");
+  Move move{{.automatic = true, .is_temporary = true}, *plan};
+  if (plan->is_loss && !appointment.has_moved) move.options.kind = MoveKind::failover;
+  if (!from_.wanted.empty()) move.plan.wanted = from_.wanted;
+  GODWIT_CO_CHECK(co_await appoint(move));
+  co_return Result<void>();
+}
+
+/// Records the epoch, and then writes its first entry.
+Task<void> NodeSet::Moves::begin(const Succession& plan) {
+  const Epoch epoch = *set_.candidacy_;
+  const Names& stores = set_.stores_;
+  Names named = named_in(from_);
+  if (set_.policy().has_members())
+    std::erase_if(named,
+                  [&plan](const std::string& name) { return !has_name(plan.members, name); });
+  const Roles::Edit record = [&](GroupState& state) -> Result<void> {
+    if (state.epoch == from_.epoch && state.log_epoch == epoch.number) return {};
+    if (state.epoch != from_.epoch || state.log_epoch != from_.log_epoch ||
+        named_in(state) != named_in(from_))
+      return fail(Code::precondition_failed, "the group's state has changed meanwhile");
+    state.log_epoch = epoch.number;
+    if (state.wanted == state.primary) state.wanted.clear();
+    set_named(state, stores, named);
+    return {};
+  };
+  const Context limited = context().with_timeout(set_.lease_.patience());
+  GODWIT_CO_CHECK(co_await set_.roles_.change(limited, record));
+
+  // Any later change of this epoch also records that the epoch has its first entry.
+  const auto amend = [&set = set_, epoch, term = from_.epoch](
+                         const Context& caller, std::optional<Names> names) -> Task<void> {
+    const Roles::Edit edit = [&](GroupState& state) -> Result<void> {
+      if (state.log_epoch != epoch.number || state.epoch != term) return fail(primary_has_moved());
+      state.inherits_commits = false;
+      if (names) set_named(state, set.stores_, *names);
+      return {};
+    };
+    const Context bounded = caller.with_timeout(set.lease_.patience());
+    co_return co_await set.roles_.change(bounded, edit);
+  };
+  Succession first = plan;
+  first.is_failover = from_.inherits_commits && from_.forced_epoch == from_.epoch;
+  first.is_loss &= first.is_failover;
+  Naming naming{{}, amend, set_.options_.failover.max_lag};
+  std::ranges::copy_if(stores, std::back_inserter(naming.named),
+                       [&named](const std::string& store) { return has_name(named, store); });
+  GODWIT_CO_CHECK(co_await set_.begin_epoch(context(), epoch, first, from_.epoch - 1, naming));
+  // Until here, another attempt may rely on the appointment instead of a target's word.
+  if (Result<void> amended =
+          from_.inherits_commits ? co_await amend(context(), std::nullopt) : Result<void>();
+      !amended) {
+    co_await set_.end_epoch();
+    co_return amended;
+  }
+  set_.duty_ = Duty::leading;
+  set_.handed_over_ = nullptr;
+  for (RemoteNode& other : set_.others_) other.hurry();
+  co_return Result<void>();
+}
+
+// Appointing another primary.
+
+MoveReport NodeSet::Moves::report_of(const Move& move) const {
+  MoveReport report{from_.primary, move.plan.wanted, from_.epoch + 1, move.options.kind,
+                    move.options.automatic};
+  report.exact = move.plan.is_proven;
+  for (const Peer* const store : set_.peers()) {
+    const HybridTime applied = store->state().applied_time;
+    if (store->name() == move.plan.successor && !report.exact && applied != HybridTime())
+      report.last_cut = applied.wall();
+  }
+  return report;
+}
+
+Task<MoveReport> NodeSet::Moves::appoint(const Move& move) {
+  const std::string& to = move.plan.successor;
+  const MoveReport report = report_of(move);
+  MoveReport step = report;
+  step.to = to;
+  const GroupStatus status = status_of(set_.world_, set_);
+  const auto has_happened = [&](const GroupState& state) {
+    return state.epoch == from_.epoch + 1 && state.primary == to;
+  };
+  const Roles::Edit edit = [&](GroupState& state) -> Result<void> {
+    if (has_happened(state)) return {};
+    const bool is_own = from_.primary == set_.local().name();
+    if (state.epoch != from_.epoch || state.log_epoch != from_.log_epoch ||
+        (!is_own && (state.lease != from_.lease || state.members != from_.members))) {
+      return fail(Error(Code::precondition_failed, "the group's state has changed meanwhile")
+                      .with(Retry::later));
+    }
+    const bool is_failover = move.options.kind == MoveKind::failover;
+    Names named = named_in(state);
+    if (move.keeps_name) named.push_back(state.primary);
+    state.count_move(move.options, set_.world_.wall_now());
+    // Until an epoch begins, the risks of several moves add up.
+    state.may_lack_commits = (state.inherits_commits && state.may_lack_commits) || !report.exact;
+    state.is_forced = (state.inherits_commits && state.is_forced) || move.is_forced;
+    if (is_failover || (state.inherits_commits && state.forced_epoch == state.epoch))
+      state.forced_epoch = state.epoch + 1;
+    state.inherits_commits = true;
+    ++state.epoch;
+    state.primary = to;
+    state.edit(to).is_displaced = false;
+    state.lease = 0;
+    state.successor.clear();
+    state.wanted = move.plan.wanted == to ? "" : move.plan.wanted;
+    set_named(state, set_.stores_, named);
+    const IncidentWatch::Move facts{move.options, step, report.exact};
+    merge_incidents(state.incidents, {{set_.incidents_.describe(state.incidents, status, facts)}});
+    return {};
+  };
+  const Result<void> moved = co_await set_.lease_.replace(context(), edit);
+  if (!moved && !has_happened(set_.state())) co_return fail(moved.error());
+  co_return report;
+}
+
+Task<MoveReport> NodeSet::Moves::switch_over(const MoveOptions& options) {
+  GODWIT_CO_TRY(const Peer* const target, co_await set_.prepare_switchover(context(), options));
+  Move move{options, {target->name(), target->name(), from_.primary, /*is_proven=*/true}};
+  if (options.dry_run) co_return report_of(move);
+  set_.is_moving_ = true;
+  const Context blocked = context().with_timeout(options.patience);
+  const Result<void> drained = co_await set_.drain_into(blocked, *target);
+  Result<MoveReport> moved = drained ? Result<MoveReport>() : fail(drained.error());
+  if (drained) {
+    set_.handed_over_ = set_.leader_.get();
+    set_.duty_ = Duty::preparing;
+    co_await set_.end_epoch();
+    from_.log_epoch = set_.state().log_epoch;
+    move.keeps_name = true;
+    moved = co_await appoint(move);
+  }
+  set_.is_moving_ = false;
+  set_.changed_.notify_all();
+  co_return moved;
+}
+
+Result<void> NodeSet::Moves::check_automatic_failover() const {
+  if (!set_.policy().fails_over) return fail(Code::unavailable, "automatic failover is off");
+  if (from_.failover_is_paused) return fail(Code::unavailable, "an operator has paused failovers");
+  if (!set_.roles_.is_shared())
+    return fail(Code::unavailable, "the group has neither a witness nor etcd");
+  // The nodes of a new group start one by one, so the primary may simply not be up yet.
+  if (from_.log_epoch == 0) return fail(Code::unavailable, "the group has not had its first start");
+  // A successor that fails before its epoch begins has only continued the same failover.
+  if (from_.inherits_commits) return {};
+  return set_.check_failover_limits(from_.failovers.last, from_.failovers.that_day);
+}
+
+Task<MoveReport> NodeSet::Moves::fail_over(const MoveOptions& options) {
+  const auto describe = [this](const Context& limited, Peer& store) -> Task<LogState> {
+    if (store.name() == from_.primary) co_return fail(primary_has_moved());
+    co_return co_await store.describe(limited);
+  };
+  std::vector<Candidate> stores = co_await ask_all(describe);
+  GODWIT_CO_CHECK(context().check());
+  from_ = set_.state();
+  LostPrimary lost = set_.leader_ ? set_.leader_->as_lost() : LostPrimary{from_.primary};
+  lost.members.emplace();
+  for (Candidate& store : stores) {
+    store.is_recent = store.is_reached && from_.member(store.name).is_in_sync();
+    if (store.is_recent) lost.members->push_back(store.name);
+  }
+  const Policy& policy = set_.policy();
+  Result<Succession> plan = plan_failover(policy, stores, lost, /*is_forced=*/false, options.to);
+  const bool is_forced = !plan && !options.automatic;
+  if (is_forced) plan = plan_failover(policy, stores, lost, is_forced, options.to);
+  GODWIT_CO_CHECK(plan);
+  // The primary may commit until the move, and may have dropped a target at its own coordinator.
+  const bool is_unsure = is_forced || policy.mode == Mode::async || !set_.roles_.is_shared();
+  plan->is_proven &= !(policy.may_commit_alone() && is_unsure);
+  const Move move{options, *plan, is_forced};
+  if (options.dry_run) co_return report_of(move);
+  if (!set_.has_primary()) {
+    GODWIT_CO_TRY(const bool is_deposed, co_await set_.lease_.depose(context(), options.automatic));
+    if (!is_deposed) GODWIT_CO_CHECK(co_await offer(*plan, stores));
+    if (!is_deposed || (options.automatic && !set_.lease_.is_primary_lost())) {
+      const bool is_lasting =
+          !is_deposed && context().check() && set_.lease_.silence() > 2 * set_.lease_.patience();
+      co_return fail(Error(Code::precondition_failed,
+                           "the primary still holds its lease: this node is partitioned from it")
+                         .with(is_lasting ? Retry::never : Retry::later));
+    }
+  }
+  co_return co_await appoint(move);
+}
+
+/// Asks a primary that holds its lease to step down, if only the other stores could commit.
+Task<void> NodeSet::Moves::offer(const Succession& plan, std::span<const Candidate> stores) {
+  const Policy& policy = set_.policy();
+  const auto reached = std::ranges::count_if(stores, &Candidate::is_reached);
+  const MonoTime now = set_.world_.mono_now();
+  if (policy.may_commit_alone() || now < set_.next_offer_ ||
+      std::cmp_less_equal(reached, policy.min_sync_replicas) || !context().check() ||
+      set_.lease_.silence() < lease_period(set_.options_.failover) + 1s)
+    co_return Result<void>();
+  // A primary that can still commit declines every offer, so the offers become ever rarer.
+  set_.next_offer_ = now + std::clamp<Duration>(set_.lease_.silence() / 4, 1s, 1min);
+  const Roles::Edit edit = [&](GroupState& state) -> Result<void> {
+    if (state.epoch == from_.epoch && state.lease == from_.lease) state.successor = plan.successor;
+    return {};
+  };
+  const Context limited = context().with_timeout(set_.lease_.patience());
+  co_return co_await set_.roles_.change(limited, edit);
+}
+
+Task<void> NodeSet::Moves::consider_offer() {
+  const Policy& policy = set_.policy();
+  const bool is_eligible = policy.has_quorum() || from_.member(from_.successor).is_in_sync();
+  const bool can_commit = set_.leader_ && set_.leader_->check_targets(policy.mode);
+  if (is_eligible && check_automatic_failover() && !can_commit) {
+    set_.world_.mark("a primary that cannot commit steps down");
+    const Move move{{.kind = MoveKind::failover, .automatic = true},
+                    {from_.successor, from_.successor, from_.primary, /*is_proven=*/true}};
+    GODWIT_CO_CHECK(co_await appoint(move));
+    co_return Result<void>();
+  }
+  const Roles::Edit decline = [this](GroupState& state) -> Result<void> {
+    if (state.epoch == from_.epoch) state.successor.clear();
+    return {};
+  };
+  const Context limited = context().with_timeout(set_.lease_.patience());
+  co_return co_await set_.roles_.change(limited, decline);
+}
+
+/// Switches over to the wanted store, or fails back to the configured primary.
+Task<void> NodeSet::Moves::return_role() {
+  const FailoverConfig& failover = set_.options_.failover;
+  const std::string& home = set_.stores_.front();
+  const bool fails_back = from_.wanted.empty() && failover.failback == Failback::automatic &&
+                          from_.member(home).is_displaced && !from_.failover_is_paused;
+  const std::string& to = fails_back ? home : from_.wanted;
+  const bool is_ready = std::ranges::any_of(set_.leader_->feeds(), [&to](const Feed& feed) {
+    return feed.target().name() == to && feed.is_in_sync() && !feed.is_filling();
+  });
+  const auto node = std::ranges::find(set_.others_, to, &RemoteNode::name);
+  MonoTime& due = set_.failback_due_;
+  const MonoTime now = set_.world_.mono_now();
+  if (!is_ready || node->contact().heartbeat.is_stopping) {
+    due = kNoDeadline;
+    co_return Result<void>();
+  }
+  if (due == kNoDeadline) due = now + (fails_back ? from_.failbacks.wait(failover.cooldown) : 0s);
+  if (now < due) co_return Result<void>();
+  const MoveOptions options{
+      .to = to, .automatic = true, .is_temporary = !fails_back, .patience = 4s};
+  const Result<MoveReport> moved = co_await switch_over(options);
+  set_.failures_.report({"switch over", to}, moved);
+  due = moved ? kNoDeadline : set_.world_.mono_now() + 1min;
+  co_return Result<void>();
+}
+
+}  // namespace godwit::log

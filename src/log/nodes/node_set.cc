@@ -1,0 +1,367 @@
+#include "log/nodes/node_set.h"
+
+#include <fmt/core.h>
+
+#include "base/version.h"
+#include "log/group/status.h"
+#include "log/nodes/moves.h"
+
+namespace godwit::log {
+
+using namespace std::chrono_literals;
+
+NodeSet::NodeSet(World& world, const Setup& own, Cluster cluster, const ReplicaSetOptions& options,
+                 FailureLog& failures)
+    : ReplicaSet(world, {&own, 1}, options, failures),
+      stores_(std::move(cluster.stores)),
+      settings_(std::move(cluster.settings)),
+      process_(world.random()),
+      roles_(world, cluster.coordinator,
+             {own.options.replica.group, stores_.front(), stores_, cluster.is_shared,
+              std::bind_front(&NodeSet::on_state, this)}),
+      lease_(world, {roles_, others_, local().name(), [this] { changed_.notify_all(); }}, policy(),
+             options.failover),
+      served_(world.mono_now()) {
+  for (NodeAddress& address : cluster.others) {
+    others_.emplace_back(world, *this, cluster.transports, std::move(address),
+                         options.failover.check_timeout, lease_period(options.failover));
+  }
+}
+
+Task<void> NodeSet::start(const Context& context) {
+  GODWIT_CO_CHECK(co_await open_members(context));
+  served_ = world_.mono_now();
+  for (RemoteNode& other : others_) loops_.spawn(other.run(background()));
+  loops_.spawn(lease_.run(background()));
+  loops_.spawn(supervise(background()));
+  loops_.spawn(record_incidents(background()));
+  co_return Result<void>();
+}
+
+std::vector<Peer*> NodeSet::peers() {
+  std::vector<Peer*> all{local_};
+  for (RemoteNode& other : others_) all.push_back(&other);
+  std::ranges::sort(all, {}, [this](const Peer* store) {
+    return std::pair(store->name() != state().primary, std::ranges::find(stores_, store->name()));
+  });
+  return all;
+}
+
+// News.
+
+void NodeSet::on_change(Peer& store) {
+  if (leader_) leader_->update();
+  if (RemoteNode* const primary = lease_.primary()) primary->report_progress();
+  if (store.fault() == nullptr && duty_ == Duty::leading) return;
+  if (store.fault() != nullptr && has_primary()) {
+    for (RemoteNode& other : others_) other.check_soon();  // One may be about to take over.
+  }
+  if (store.fault() != nullptr || duty_ != Duty::following || !store.is_available() ||
+      others_.front().is_opening())
+    changed_.notify_all();
+}
+
+void NodeSet::on_message(RemoteNode& node, bool is_heartbeat) {
+  if (leader_) leader_->update();
+  if (!is_heartbeat || local().replica() == nullptr) return;
+  const RemoteNode::Contact& contact = node.contact();
+  const bool is_primary_failing =
+      &node == lease_.primary() && contact.failure && node.fault() == nullptr;
+  if (contact.heartbeat.wants_check || is_primary_failing) local().check_soon();
+  changed_.notify_all();
+}
+
+void NodeSet::on_state(const GroupState& before) {
+  local().set_paused(state().member(local().name()).is_paused && !has_primary());
+  if (leader_) leader_->update();
+  for (RemoteNode& other : others_) other.hurry();
+  lease_.wake();
+  changed_.notify_all();
+  if (state().epoch == before.epoch) return;
+  obstacle_.reset();
+  served_ = world_.mono_now();
+  if (before.epoch == 0 || !observers_.on_move) return;
+  const bool is_failover = state().failovers != before.failovers;
+  MoveReport report{before.primary, state().primary, state().epoch,
+                    is_failover ? MoveKind::failover : MoveKind::switchover};
+  report.exact = !state().may_lack_commits;
+  observers_.on_move(report);
+}
+
+Sender NodeSet::introduce() {
+  return {.store = local().name(),
+          .clock = {process_, world_.mono_now().time_since_epoch()},
+          .count = ++messages_,
+          .follower = local().state(),
+          .state_digest = roles_.digest()};
+}
+
+Heartbeat NodeSet::heartbeat() {
+  Heartbeat own{.report = local().report(),
+                .finds_primary_dead = lease_.finds_primary_dead(),
+                .is_stopping = is_stopping_,
+                .settings = settings_,
+                .release = std::string(kVersion),
+                .secret_ids = secret_ids};
+  // The configured primary matters only to a node that begins the first epoch.
+  if (state().epoch > 1) own.settings.erase("primary");
+  if (const Error* const fault = local().fault()) own.fault = *fault;
+  if (!has_primary()) return own;
+  own.replication = replication();
+  if (obstacle_ && own.fault) own.failover_hold = obstacle_->message();
+  if (Result<void> ready = check_ready(Purpose::read); !ready) own.unserved = ready.error();
+  return own;
+}
+
+asio::awaitable<void> NodeSet::supervise(Context context) {
+  while (context.check()) {
+    const std::uint32_t epoch = state().epoch;
+    Result<void> acted;
+    if (const auto turn = co_await turn_.acquire(context, {}))
+      acted = co_await Moves(*this, context).act();
+    if (state().epoch != epoch) continue;
+    if (std::exchange(obstacle_, acted ? std::nullopt : std::optional(acted.error())).has_value() !=
+        obstacle_.has_value())
+      changed_.notify_all();
+    failures_.record({"choose a primary", ""}, has_primary() ? acted : Result<void>());
+    const RemoteNode* const primary = lease_.primary();
+    if (primary != nullptr ? primary->is_responsive() : check_ready(Purpose::read).has_value())
+      served_ = world_.mono_now();
+    // A failing step must not be repeated at the pace of the heartbeats that it causes.
+    const Context pause = context.with_timeout(kHeartbeatInterval);
+    std::ignore =
+        co_await (acted ? changed_.wait(pause)
+                        : changed_.wait_until(pause, [&] { return state().epoch != epoch; }));
+  }
+}
+
+asio::awaitable<void> NodeSet::record_incidents(Context context) {
+  while (co_await context.sleep(until_next(world_, 1s))) {
+    if (state().epoch == 0 || !count_set_aside) continue;
+    const RemoteNode* const primary = lease_.primary();
+    IncidentWatch::Facts facts{
+        .is_leading = leader_ && has_primary() && lease_.check_serving(),
+        .has_commits =
+            leader_ && leader_->record().last_unproven() < state().epoch * kEpochsPerPrimary,
+        .primary_restarts = primary != nullptr ? primary->contact().restarts : 0};
+    for (const auto& [epoch, count] : count_set_aside())
+      facts.set_aside[static_cast<std::uint32_t>(epoch / kEpochsPerPrimary)] += count;
+    roles_.learn_incidents(incidents_.observe(state().incidents, status_of(world_, *this), facts));
+  }
+}
+
+// The status.
+
+std::optional<Replication> NodeSet::replication() const {
+  if (has_primary()) return duty_epoch_ == state().epoch ? ReplicaSet::replication() : std::nullopt;
+  const RemoteNode* const primary = lease_.primary();
+  if (primary == nullptr || primary->fault() != nullptr) return std::nullopt;
+  return primary->contact().heartbeat.replication;
+}
+
+void NodeSet::add_roles(GroupStatus& status) const {
+  status.epoch = state().epoch;
+  if (state().failovers.last != WallTime()) status.last_failover = state().failovers.last;
+  status.failover_is_paused = state().failover_is_paused;
+  status.incidents = incidents_.with_unrecorded(state().incidents);
+  if (lease_.coordinator_error() && roles_.is_shared())
+    status.coordinator_error = lease_.coordinator_error()->to_string();
+  if (options_.failover.failback == Failback::automatic &&
+      state().member(stores_.front()).is_displaced)
+    status.failback = {state().failbacks.wait(options_.failover.cooldown)};
+  for (TargetStatus& target : status.targets) {
+    if (!target.is_known && state().member(target.name).is_in_sync())
+      target.standing = Standing::in_sync;
+  }
+  std::optional<Error> unserved;
+  if (const RemoteNode* const primary = lease_.primary()) {
+    const Heartbeat& news = primary->contact().heartbeat;
+    unserved = news.unserved;
+    if (primary->is_responsive() && !news.failover_hold.empty())
+      status.failover_hold = {news.failover_hold, std::nullopt};
+  } else if (const Result<void> ready = check_ready(Purpose::read); !ready) {
+    unserved = ready.error();
+  }
+  if (!unserved || status.primary_health != Health::healthy) return;
+  const bool is_new = world_.mono_now() < roles_.since() + lease_.patience();
+  status.primary_health = is_new ? Health::unknown : Health::unhealthy;
+  status.primary_error = unserved->to_string();
+}
+
+// Clients.
+
+Result<void> NodeSet::check_ready(Purpose purpose) const {
+  GODWIT_CHECK(lease_.check_serving());
+  const bool is_ready =
+      duty_epoch_ == state().epoch &&
+      (purpose == Purpose::read ? duty_ == Duty::leading || duty_ == Duty::reading
+                                : duty_ == Duty::leading && !is_moving_ && !has_stopped_);
+  if (is_ready) return {};
+  return fail(obstacle_.value_or(Error(Code::unavailable, "the primary is not ready yet")));
+}
+
+/// Returns false once a failover, or the start of an epoch, should have ended.
+bool NodeSet::is_worth_waiting() const {
+  return !obstacle_ && !has_stopped_ && world_.mono_now() < served_ + 10s + 3 * lease_.patience();
+}
+
+Task<void> NodeSet::await_ready(const Context& context, Purpose purpose) {
+  const MonoTime begun = world_.mono_now();
+  while (has_primary()) {
+    Result<void> ready = check_ready(purpose);
+    // A write would fail at a store that is about to be replaced.
+    if (ready && purpose == Purpose::write && local().fault() != nullptr && is_worth_waiting() &&
+        policy().fails_over && world_.mono_now() < begun + 10s)
+      ready = fail(*local().fault());
+    if (ready && lease_.is_confirmed(begun)) co_return ready;
+    if (ready) ready = co_await lease_.confirm(context, begun);
+    if (ready) continue;
+    Result<void> waited = ready;
+    if (is_moving_ || is_worth_waiting())
+      waited = co_await changed_.wait(context, world_.mono_now() + kHeartbeatInterval);
+    if (!waited) co_return fail(std::move(waited).error().with(Outcome::not_applied));
+  }
+  co_return fail(primary_has_moved());
+}
+
+Task<std::shared_ptr<Leader>> NodeSet::leader(const Context& context) {
+  GODWIT_CO_CHECK(co_await await_ready(context, Purpose::write));
+  co_return leader_;
+}
+
+Task<void> NodeSet::await_readable(const Context& context) {
+  GODWIT_CO_CHECK(co_await await_ready(context, Purpose::read));
+  const std::shared_ptr<Leader> leader = leader_;
+  if (!leader || leader->has_committed()) co_return Result<void>();
+  GODWIT_CO_CHECK(co_await leader->wait_for_first_commit(context));
+  co_return co_await await_ready(context, Purpose::read);
+}
+
+// A commit that has needed a target is safe, because a successor has that target's promise.
+Task<void> NodeSet::confirm(const Context& context, const Leader& leader) {
+  const MonoTime committed = world_.mono_now();
+  while (policy().may_commit_alone()) {
+    if (&leader == handed_over_) break;
+    if (&leader != leader_.get() || duty_epoch_ != state().epoch)
+      co_return fail(primary_has_moved());
+    Result<void> confirmed = lease_.check_serving();
+    if (confirmed) confirmed = co_await lease_.confirm(context, committed);
+    if (confirmed) break;
+    if (!is_worth_waiting()) co_return confirmed;
+    GODWIT_CO_CHECK(co_await changed_.wait(context, world_.mono_now() + kHeartbeatInterval));
+  }
+  co_return Result<void>();
+}
+
+Task<RemoteNode*> NodeSet::locate(const Context& context) {
+  while (!has_primary()) {
+    RemoteNode* const primary = lease_.primary();
+    if (state().epoch > 0 && primary != nullptr && primary->is_responsive()) co_return primary;
+    Result<void> waited;
+    const Error* const fault = primary != nullptr ? primary->fault() : nullptr;
+    if (is_worth_waiting() && (fault == nullptr || fault->code() != Code::invalid_argument)) {
+      waited = co_await changed_.wait(context, world_.mono_now() + kHeartbeatInterval);
+    } else if (fault == nullptr) {
+      waited = fail(Code::unavailable, "no node knows yet which store is the primary");
+    } else {
+      waited = fail(Code::unavailable, fmt::format("the primary {} is unavailable: {}",
+                                                   primary->name(), fault->message()));
+    }
+    if (!waited) co_return fail(std::move(waited).error().with(Outcome::not_applied));
+  }
+  co_return nullptr;
+}
+
+Task<void> NodeSet::await_following(const Context& context, const Peer& primary) {
+  const auto is_primary = [&] { return state().epoch > 0 && state().primary == primary.name(); };
+  GODWIT_CO_CHECK(co_await changed_.wait_until(
+      context, [&] { return !is_primary() || duty_ == Duty::following; }));
+  if (!is_primary()) co_return fail(primary_has_moved());
+  if (local().is_available()) co_return Result<void>();
+  co_return fail(local().fault() != nullptr ? *local().fault()
+                                            : Error(Code::unavailable, "the store is paused"));
+}
+
+// Operators.
+
+Task<MoveReport> NodeSet::move_primary(const Context& context, const MoveOptions& options) {
+  if (!options.to.empty() && !has_name(stores_, options.to))
+    co_return fail(Code::not_found, fmt::format("the group has no store '{}'", options.to));
+  const bool is_failover = options.kind == MoveKind::failover;
+  RemoteNode* primary = lease_.primary();
+  if (!is_failover) {
+    GODWIT_CO_TRY(primary, co_await locate(context));
+  }
+  // A living primary steps down by itself.
+  if (primary != nullptr && primary->is_responsive()) {
+    auto answer = co_await primary->query<MoveReport>(context, "move", options);
+    if (answer || !is_failover) co_return answer ? *std::move(answer) : fail(answer.error());
+  }
+  if (!is_failover) GODWIT_CO_CHECK(co_await await_ready(context, Purpose::write));
+  if (is_failover) {
+    const Context limited = context.with_timeout(lease_.patience());
+    GODWIT_CO_CHECK(co_await roles_.sync(limited));
+  }
+  const std::uint32_t epoch = state().epoch;
+  GODWIT_CO_TRY(KeyLocks::Held turn, co_await turn_.acquire(context, {}));
+  if (state().epoch != epoch || options.to == state().primary)
+    co_return fail(Code::precondition_failed, fmt::format("'{}' is the primary", state().primary));
+  Moves moves(*this, context);
+  co_return co_await (is_failover ? moves.fail_over(options) : moves.switch_over(options));
+}
+
+Task<void> NodeSet::pause_failover(const Context& context, bool is_paused) {
+  const Roles::Edit edit = [is_paused](GroupState& state) -> Result<void> {
+    state.epoch = std::max(state.epoch, 1U);
+    state.failover_is_paused = is_paused;
+    return {};
+  };
+  co_return co_await roles_.change(context, edit);
+}
+
+Task<void> NodeSet::pause_target(const Context& context, const std::string& name, bool is_paused) {
+  const Roles::Edit edit = [&](GroupState& state) -> Result<void> {
+    if (!has_name(stores_, name) || name == state.primary)
+      return fail(Code::not_found, fmt::format("the group has no target '{}'", name));
+    state.epoch = std::max(state.epoch, 1U);
+    state.edit(name).is_paused = is_paused;
+    return {};
+  };
+  co_return co_await roles_.change(context, edit);
+}
+
+asio::awaitable<void> NodeSet::hand_over(const Context& context) {
+  is_stopping_ = true;
+  TaskGroup exchanges(world_.executor());
+  for (RemoteNode& other : others_) {
+    if (other.is_responsive()) exchanges.spawn(other.exchange(context));
+  }
+  co_await exchanges.join();
+  if (!has_primary() || !policy().fails_over || state().failover_is_paused) co_return;
+  const auto turn = co_await turn_.acquire(context, {});
+  if (!turn || !leader_) co_return;
+  const auto successor = std::ranges::find_if(leader_->feeds(), [this](const Feed& feed) {
+    const auto node = std::ranges::find(others_, feed.target().name(), &RemoteNode::name);
+    return feed.is_in_sync() && !feed.is_filling() && !node->options().is_read_replica &&
+           node->is_responsive() && !node->contact().heartbeat.is_stopping;
+  });
+  if (successor == leader_->feeds().end()) co_return;
+  const MoveOptions options{.to = successor->target().name(), .is_temporary = true};
+  const Result<MoveReport> moved = co_await Moves(*this, context).switch_over(options);
+  failures_.report({"hand over the role of primary", options.to}, moved);
+}
+
+asio::awaitable<void> NodeSet::stop_serving(const Context& context) {
+  // The calls that other nodes have sent before they learned of the new primary get a response.
+  if (handed_over_ != nullptr)
+    std::ignore = co_await context.sleep(options_.failover.check_timeout / 2);
+  has_stopped_ = true;
+  changed_.notify_all();
+  const std::shared_ptr<Leader> leader = leader_;
+  if (!leader || !has_primary()) co_return;
+  const Context limited = context.with_timeout(2 * lease_.patience());
+  failures_.report({"record the targets that lag", ""},
+                   co_await leader->name_only_complete_targets(limited));
+}
+
+}  // namespace godwit::log

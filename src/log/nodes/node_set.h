@@ -1,0 +1,107 @@
+#pragma once
+
+#include "coordination/incident_watch.h"
+#include "log/nodes/lease.h"
+#include "log/primary/replica_set.h"
+
+// The stores of a group with one store per node. README.md describes how the primary changes.
+namespace godwit::log {
+
+/// The epochs of the primary that GroupState::epoch counts have numbers from that count times this
+/// factor on. Logs thereby keep their order even if no coordinator has seen all epochs.
+inline constexpr std::uint64_t kEpochsPerPrimary = 1'000'000;
+
+/// The other nodes of a group. All references must outlive the set.
+struct Cluster {
+  std::vector<NodeAddress> others;
+  Names stores;  ///< the configured primary, and then the targets by priority
+  Coordinator& coordinator;
+  bool is_shared = false;  ///< false: `coordinator` is local to this node
+  Transports transports;
+  std::map<std::string, std::string> settings = {};  ///< see Heartbeat
+};
+
+/// Thread safety: engine executor only; calls may run concurrently.
+class NodeSet final : public ReplicaSet, public ThisNode {
+ public:
+  NodeSet(World& world, const Setup& own, Cluster cluster, const ReplicaSetOptions& options,
+          FailureLog& failures);
+
+  Task<void> start(const Context& context) override;
+  std::vector<Peer*> peers() override;
+  void on_change(Peer& store) override;
+  bool has_primary() const override { return lease_.is_primary(); }
+  Task<std::shared_ptr<Leader>> leader(const Context& context) override;
+  Task<void> await_readable(const Context& context) override;
+  Task<void> confirm(const Context& context, const Leader& leader) override;
+  std::optional<Replication> replication() const override;
+  void add_roles(GroupStatus& status) const override;
+  Task<MoveReport> move_primary(const Context& context, const MoveOptions& options) override;
+  Task<void> pause_failover(const Context& context, bool is_paused) override;
+  Task<void> pause_target(const Context& context, const std::string& name, bool is_paused) override;
+
+  Roles& roles() override { return roles_; }
+  Sender introduce() override;
+  Heartbeat heartbeat() override;
+  void on_message(RemoteNode& node, bool is_heartbeat) override;
+
+  [[nodiscard]] std::list<RemoteNode>& others() { return others_; }
+  [[nodiscard]] const Lease& lease() const { return lease_; }
+  /// Waits until the primary may serve. Returns its node, or null for this one.
+  /// Errors, all not applied: unavailable; those of `context`.
+  [[nodiscard]] Task<RemoteNode*> locate(const Context& context);
+  /// Waits until this node's store may follow `primary`. Errors: unavailable unless that store is
+  /// the primary; those of `context`.
+  [[nodiscard]] Task<void> await_following(const Context& context, const Peer& primary);
+
+  /// Passes the role of primary on, because this node is about to stop.
+  [[nodiscard]] asio::awaitable<void> hand_over(const Context& context);
+  /// Refuses further writes, and keeps the targets that lack a write from taking over.
+  [[nodiscard]] asio::awaitable<void> stop_serving(const Context& context);
+
+  /// For Heartbeat::secret_ids.
+  std::vector<std::string> secret_ids;
+  /// Returns IncidentWatch::Facts::set_aside, but by the epochs of the log.
+  std::function<std::map<std::uint64_t, std::uint64_t>()> count_set_aside;
+
+ private:
+  class Moves;
+  enum class Purpose : std::uint8_t { read, write };
+  /// This node's part in the group.
+  enum class Duty : std::uint8_t {
+    following,
+    preparing,  ///< is appointed, and has no epoch
+    reading,    ///< the same, but with every commit
+    leading,
+    resigning
+  };
+
+  [[nodiscard]] const GroupState& state() const { return roles_.state(); }
+  [[nodiscard]] Result<void> check_ready(Purpose purpose) const;
+  [[nodiscard]] Task<void> await_ready(const Context& context, Purpose purpose);
+  [[nodiscard]] bool is_worth_waiting() const;
+  void on_state(const GroupState& before);
+  [[nodiscard]] asio::awaitable<void> supervise(Context context);
+  [[nodiscard]] asio::awaitable<void> record_incidents(Context context);
+
+  const Names stores_;
+  const std::map<std::string, std::string> settings_;
+  const std::uint64_t process_;
+  std::uint64_t messages_ = 0;
+  Roles roles_;
+  std::list<RemoteNode> others_;
+  Lease lease_;
+  IncidentWatch incidents_;
+
+  Duty duty_ = Duty::following;
+  std::uint32_t duty_epoch_ = 0;  ///< of the state in which `duty_` began
+  std::optional<Epoch> candidacy_;
+  const Leader* handed_over_ = nullptr;  ///< has ended without leaving a write behind
+  MonoTime served_;                      ///< when the primary was last known to serve
+  MonoTime next_offer_{};
+  MonoTime failback_due_ = kNoDeadline;
+  bool is_stopping_ = false;
+  bool has_stopped_ = false;
+};
+
+}  // namespace godwit::log

@@ -1,0 +1,59 @@
+#pragma once
+
+#include <list>
+
+#include "log/primary/feed.h"
+
+namespace godwit::log {
+
+/// A target that makes no progress for this time is checked.
+inline constexpr Duration kSuspicion = std::chrono::milliseconds(500);
+
+[[nodiscard]] constexpr bool is_stronger(Mode one, Mode other) { return one < other; }
+
+[[nodiscard]] std::size_t count_feeds(std::span<Feed* const> feeds, auto is_counted) {
+  return static_cast<std::size_t>(std::ranges::count_if(feeds, is_counted));
+}
+
+/// A write needs `count` of the `feeds`.
+struct Need {
+  std::vector<Feed*> feeds;
+  std::size_t count = 0;
+};
+
+/// Applies a policy to the feeds of one epoch, and so decides which targets a write waits for.
+/// Thread safety: engine executor only.
+class Voters {
+ public:
+  /// `targets` must outlive this object.
+  Voters(const Policy& policy, std::list<Feed>& targets) : policy_(policy), feeds_(targets) {}
+
+  [[nodiscard]] Feed& feed_of(const std::string& name) const;
+  /// Returns true if commits wait for `feed`'s target, or may do so.
+  [[nodiscard]] bool counts_on(const Feed& feed) const;
+  /// Returns the commit index, if the primary is complete up to `own`.
+  [[nodiscard]] std::uint64_t find_commit(std::uint64_t own) const;
+
+  [[nodiscard]] Need need_of(Mode mode) const;
+  [[nodiscard]] Duration timeout_of(const Need& need) const;
+  /// Returns the error with which a write would now be refused for lack of targets.
+  [[nodiscard]] Result<void> check(Mode mode) const;
+
+  /// Returns the number of members that the mode asks for.
+  [[nodiscard]] std::size_t room() const {
+    return policy_.mode == Mode::sync ? feeds_.size() : policy_.min_sync_replicas;
+  }
+  /// Returns the members that commits should wait for.
+  [[nodiscard]] Names wanted_members() const;
+
+  std::vector<Membership> memberships;  ///< begins with the last committed one, if any
+
+ private:
+  /// Returns the feeds of the targets that a write can wait for.
+  [[nodiscard]] std::vector<Feed*> all() const;
+
+  const Policy policy_;
+  std::list<Feed>& feeds_;
+};
+
+}  // namespace godwit::log

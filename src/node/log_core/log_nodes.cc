@@ -1,0 +1,125 @@
+#include "node/log_core/log_nodes.h"
+
+#include <fmt/format.h>
+
+#include "base/version.h"
+
+namespace godwit::node {
+namespace {
+
+std::string path_of_calls(const GroupConfig& config, const std::string& store) {
+  return fmt::format("/{}/{}/", config.name, store);
+}
+
+/// Returns the settings on which the nodes' promises to each other depend.
+std::map<std::string, std::string> shared_settings(const GroupConfig& config,
+                                                   const std::string& coordinator) {
+  std::set<std::string> stores;
+  for (const StoreConfig& store : config.stores)
+    stores.insert(store.name + (store.is_read_replica ? " (read replica)" : ""));
+  return {{"primary", config.configured_primary},
+          {"stores", fmt::to_string(fmt::join(stores, ", "))},
+          {"mode", std::string(to_string(config.mode))},
+          {"min_sync_replicas", std::to_string(config.min_sync_replicas)},
+          {"on_insufficient_acks", std::string(enum_name(config.on_insufficient_acks))},
+          {"keep_versions", format_duration(config.keep_versions)},
+          {"failover_detection_window", format_duration(config.failover.detection_window)},
+          {"coordinator", coordinator.empty() ? "none" : coordinator}};
+}
+
+}  // namespace
+
+std::vector<StoreConfig> by_priority(const GroupConfig& config) {
+  std::vector<StoreConfig> ordered = config.stores;
+  std::ranges::stable_sort(ordered, {}, [&config](const StoreConfig& store) {
+    return std::pair(store.name != config.configured_primary, store.priority);
+  });
+  return ordered;
+}
+
+Result<log::Cluster> cluster_of(
+    const GroupConfig& config, const NodesSetup& setup,
+    const std::function<log::MemberOptions(const StoreConfig&)>& options_of) {
+  log::Cluster cluster{.coordinator = setup.coordinator,
+                       .is_shared = !setup.shared_coordinator.empty(),
+                       .transports = setup.transports,
+                       .settings = shared_settings(config, setup.shared_coordinator)};
+  const NodeLink& link = config.nodes;
+  std::optional<http::TlsOptions> tls;
+  if (!link.client_ca_file.empty())
+    tls = {.certificate_file = link.certificate_file, .key_file = link.key_file};
+  for (const StoreConfig& store : by_priority(config)) {
+    cluster.stores.push_back(store.name);
+    if (store.node.empty()) continue;
+    GODWIT_TRY(const http::Url url, http::parse_url(store.node));
+    const std::string base = url.target.substr(0, url.target.find_last_not_of('/') + 1);
+    cluster.others.push_back(
+        {options_of(store),
+         {.endpoint = url.endpoint, .token = link.token, .tls = tls, .protocols = log::kProtocols},
+         base + path_of_calls(config, store.name)});
+  }
+  return cluster;
+}
+
+LogNodes::LogNodes(log::PrimaryGroup& own, log::NodeSet& stores, const GroupConfig& config)
+    : world_(own.world()),
+      stores_(stores),
+      group_(own, stores),
+      calls_(world_, {stores, own, group_, path_of_calls(config, stores.local().name())},
+             config.nodes.token) {
+  stores.count_set_aside = [&own] { return own.set_aside(); };
+}
+
+Result<void> LogNodes::listen(const NodesSetup& setup) {
+  GODWIT_TRY(server_,
+             setup.listen(world_, setup.port, std::bind_front(&log::NodeServer::answer, &calls_)));
+  return {};
+}
+
+asio::awaitable<void> LogNodes::stop_listening() {
+  if (server_) co_await server_->stop(std::chrono::seconds(1));
+  server_.reset();
+}
+
+std::vector<NodeVersion> LogNodes::versions() const {
+  const auto [oldest, newest] = log::kProtocols;
+  std::vector<NodeVersion> versions{
+      {stores_.local().name(), std::string(kVersion), oldest, newest}};
+  for (const log::RemoteNode& other : stores_.others()) {
+    const std::string& release = other.contact().heartbeat.release;
+    if (!release.empty()) versions.push_back({other.name(), release, oldest, newest});
+  }
+  return versions;
+}
+
+Result<void> LogNodes::renew(const NodeLink& link) {
+  if (!link.certificate_file.empty()) {
+    GODWIT_CHECK(server_->renew_certificate(
+        {.certificate_file = link.certificate_file, .key_file = link.key_file}));
+  }
+  calls_.set_token(link.token);
+  for (log::RemoteNode& other : stores_.others()) other.set_token(link.token);
+  return {};
+}
+
+std::map<std::string, OtherNodes::SecretIds> LogNodes::exchange_secret_ids(const SecretIds& own) {
+  stores_.secret_ids = own;
+  std::map<std::string, SecretIds> known;
+  for (const log::RemoteNode& other : stores_.others()) {
+    const SecretIds& ids = other.contact().heartbeat.secret_ids;
+    if (!ids.empty()) known[other.name()] = ids;
+  }
+  return known;
+}
+
+Task<std::string> LogNodes::send(const Context& context, const std::string& store,
+                                 const http::Envelope& envelope, const std::string& body) {
+  const auto node = std::ranges::find(stores_.others(), store, &log::RemoteNode::name);
+  if (node == stores_.others().end())
+    co_return fail(Code::not_found, fmt::format("no other node serves a store '{}'", store));
+  http::Envelope sized = envelope;
+  sized.body_size = body.size();
+  co_return co_await node->administer(context, sized.encode(), body);
+}
+
+}  // namespace godwit::node

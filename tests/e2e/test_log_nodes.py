@@ -1,0 +1,52 @@
+"""Groups of several daemons on the log (decision 85), which only a test hook selects so far."""
+import re
+
+import pytest
+
+from support.gateway import MIB, noise, raises_s3_error
+from support.sites import MAIN, client_at, init, start
+from support.wait import eventually
+
+# These tests of the old core hold unchanged.
+from test_primary_nodes import (regions, test_a_killed_or_frozen_primary_is_replaced_and_rejoins,  # noqa: F401
+                                test_a_node_with_different_settings_is_rejected_with_both_values,
+                                test_every_daemon_serves_every_request,
+                                test_every_gateway_serves_a_multipart_upload_that_survives_a_failover)
+from test_two_sites import cli, sites  # noqa: F401
+
+pytestmark = pytest.mark.one_shard
+
+
+@pytest.fixture(autouse=True)
+def on_the_log(set_test_hook):
+    set_test_hook("GODWIT_TEST_CORE", "log")
+
+
+def test_an_async_failover_keeps_the_other_buckets_writes_and_then_refuses_writers(sites):  # noqa: F811
+    a, b = sites
+    init(sites, "--mode", "async")
+    config = a.home / "godwit.toml"
+    config.write_text(re.sub(r"(?m)^targets = .*", 'targets = [{ store = "b", bandwidth = "1KiB" }]',
+                             config.read_text()))
+    start(a, b)
+    s3 = client_at(a)
+    for bucket in "video", "orders":
+        eventually(lambda bucket=bucket: s3.create_bucket(Bucket=bucket), ignoring=(s3.exceptions.ClientError,))
+    eventually(lambda: a.status(MAIN)["targets"][0]["caught_up"])
+    s3.put_object(Bucket="video", Key="film", Body=noise(3 * MIB))
+    s3.put_object(Bucket="orders", Key="first", Body=b"paid")
+    eventually((b.home / "b/objects/orders/first").exists)
+    a.kill()
+    eventually(lambda: "done" in cli(b, "failover", "--yes", expect=None))
+
+    s3 = client_at(b)
+    for _ in "the failover", "a restart":
+        assert eventually(lambda: s3.get_object(Bucket="orders", Key="first")["Body"].read(),
+                          ignoring=(s3.exceptions.ClientError,)) == b"paid"
+        assert "Contents" not in s3.list_objects_v2(Bucket="video")
+        with raises_s3_error(403, "AccessDenied"):
+            s3.put_object(Bucket="video", Key="index", Body=b"names the film")
+        b.kill()
+        start(b)
+    eventually(lambda: s3.create_bucket(Bucket="new"), ignoring=(s3.exceptions.ClientError,))
+    s3.put_object(Bucket="new", Key="k", Body=b"A new bucket has lost nothing.")
