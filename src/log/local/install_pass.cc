@@ -358,7 +358,10 @@ class Installer::Pass {
     if (source) co_return source;
     unavailable_.insert(content.id());
     const bool is_lost = source.error().code() == Code::not_found;
-    co_return fail((is_lost ? lost_body() : std::move(source).error()).with(Outcome::not_applied));
+    Error error = is_lost ? lost_body() : std::move(source).error();
+    // A body that its source keeps refusing is as absent as a lost one.
+    if (!is_lost && is_lasting(error)) error = std::move(error).with(Reason::hole);
+    co_return fail(std::move(error).with(Outcome::not_applied));
   }
 
   /// Gets the current body from another store, unless another program's delete counts.

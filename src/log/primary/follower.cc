@@ -150,7 +150,17 @@ Task<void> Follower::stage(const Context& context, const Staging& body,
   GODWIT_CO_CHECK(check_epoch());
   bytes_ += staged.body.size();
   held_.insert_or_assign(body.id, Held{body.ticket, std::move(staged)});
+  drop_abandoned();  // The primary may have given up meanwhile.
   co_return Result<void>();
+}
+
+/// Drops the staged bodies for which no entry can follow.
+void Follower::drop_abandoned() {
+  std::erase_if(held_, [this](const auto& each) {
+    const std::uint64_t ticket = each.second.ticket;
+    return latest_.session.epoch == promised() && ticket < latest_.next_ticket &&
+           std::ranges::count(latest_.live_tickets, ticket) == 0;
+  });
 }
 
 Task<void> Follower::append(const Context& context, Append message) {
@@ -171,10 +181,7 @@ Task<void> Follower::append(const Context& context, Append message) {
     co_return received;
   }
   latest_ = std::move(message);
-  std::erase_if(held_, [this](const auto& each) {
-    const std::uint64_t ticket = each.second.ticket;
-    return ticket < latest_.next_ticket && std::ranges::count(latest_.live_tickets, ticket) == 0;
-  });
+  drop_abandoned();
   journal().commit(latest_.commit);
   changed_.notify_all();
   if (pieces_.empty()) start_rounds();
@@ -368,7 +375,8 @@ asio::awaitable<void> Follower::watch_filling(Context context) {
     if (!missing) continue;
     missing_ = *missing;
     const auto holes = std::ranges::count_if(replica.installer().refusals(), [](const auto& each) {
-      return each.second.error.code() == Code::corrupted;
+      const Error& error = each.second.error;
+      return error.code() == Code::corrupted || error.reason() == Reason::hole;
     });
     if (!has_rows || std::cmp_greater(missing_.objects, holes)) continue;
     format::Notes change;

@@ -67,6 +67,7 @@ class Follower final : public Target {
   [[nodiscard]] asio::awaitable<void> end_session();
   [[nodiscard]] Task<bool> accept(const Context& context, const Epoch& epoch);
 
+  void drop_abandoned();
   [[nodiscard]] Delivery unpack(Shipment shipment);
   [[nodiscard]] Task<void> receive(const Context& context, std::vector<Shipment> entries);
 
