@@ -75,7 +75,8 @@ def test_each_client_request_causes_one_store_request(gateway, primary):
 @pytest.mark.slow
 @with_layouts("dir", "ceph")
 def test_stalled_clients_neither_block_small_requests_nor_cause_a_failover(gateway):
-    gateway.start(failover=True, group=SLOW_PRIMARY_TOLERANCE).put("large", noise(12 * MIB))
+    # On a busy machine, Ceph itself can take over ten seconds for a request under this load.
+    gateway.start(failover=True, group='failover_check_timeout = "30s"\n').put("large", noise(12 * MIB))
     statuses = collections.Counter()
     with contextlib.ExitStack() as stack:
         for number in range(270):

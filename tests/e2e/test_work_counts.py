@@ -1,6 +1,7 @@
 """Holds the system calls and the written bytes of common requests, so that no feature erodes them.
 
-A count is the lower quartile of sequential requests, because background work only adds calls.
+A count is the minimum of sequential requests, because background work only adds calls. On a busy
+machine, the periodic checks of the store coincide with most requests.
 `scripts/bench servers --only calls bytes` counts every call, with concurrent clients.
 """
 import collections
@@ -37,14 +38,14 @@ def enable_versioning(s3):
 
 
 def calls_of(trace, request):
-    """Calls `request` for each key, and returns a typical request's system calls by name."""
+    """Calls `request` for each key, and returns an undisturbed request's system calls by name."""
     start = trace.stat().st_size
     for key in KEYS:
         request(key)
     between_responses = trace.read_text()[start:].split('"HTTP/1.1 2')[1:-1]
     assert len(between_responses) >= len(KEYS) - 2
     calls = [re.findall(r"(?m)^\d+ +(\w+)\(", text) for text in between_responses]
-    return +collections.Counter({name: sorted(each.count(name) for each in calls)[len(calls) // 4]
+    return +collections.Counter({name: min(each.count(name) for each in calls)
                                  for name in set().union(*calls)})
 
 
