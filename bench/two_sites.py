@@ -210,7 +210,7 @@ def long_upload(lab):
         link.bytes_per_second = MIB / 2
     s3 = sites.client_at(lab.a)
     upload = in_background(lambda: s3.put_object(Bucket=BUCKET, Key="large", Body=bytes(64 * MIB)))
-    eventually((lab.home / "a/objects" / BUCKET / "large").exists, timeout=PATIENCE)
+    eventually(lambda: sum(link.delivered_bytes for link in lab.links.values()) > MIB, timeout=PATIENCE)
     turn.release()
     time.sleep(LONG_UPLOAD)
     turn.acquire()

@@ -8,7 +8,7 @@ sanitizer_stages=(sanitizers races)
 rotating_stages=(tools ceph patroni browser chaos shards simulation sanitizers_long races_long optimised containers)
 ci_seconds=$((75 * 60))
 # CI never runs these stages: they draw random inputs, have a time limit, or need the whole machine.
-other_stages=(fresh_seeds debian13 release fuzz disasters hostile programs starvation power_cuts tidy debian12)
+other_stages=(fresh_seeds debian13 release fuzz disasters hostile programs starvation power_cuts log_cases tidy debian12)
 
 # A rotating stage runs directly after the sanitizers if these paths have changed since its last pass.
 declare -A paths_of_stage=(
@@ -219,8 +219,15 @@ stage_power_cuts() {
   step pytest env GODWIT_TEST_CORE=log "${pytest[@]}" --timeout 1800 tests/e2e/power_cuts.py
 }
 
+stage_log_cases() {
+  step build build light godwit godwit_python || return
+  workers=$cores pytest_command light # most tests keep two daemons and their link busy
+  step pytest env GODWIT_TEST_CORE=log "${pytest[@]}" tests/e2e/log_cases.py
+}
+
 stage_simulation() {
-  step build build light godwit_sim catalog_trace library_test log_model_test || return
+  step build build light godwit_sim catalog_trace library_test log_model_test \
+    succession_model_test || return
   run_ctest light --label-regex long
 }
 

@@ -133,7 +133,8 @@ struct GroupSettings {
   /// How far this node's target may lag behind a primary on another node, and still serve reads
   /// with `ReadOptions::may_be_local` alone. 0: never. Otherwise at least one second.
   Duration max_staleness{};
-  ConflictPolicy conflict_resolution = ConflictPolicy::last_write_wins;
+  /// How concurrent writes of one key are resolved. The default is `last_write_wins`.
+  std::optional<ConflictPolicy> conflict_resolution;
   /// The merger for ConflictPolicy::merge: `json`, `join`, `counter`, `set`, `max`, `min`, or a
   /// name from `mergers`.
   std::string merger = "json";
@@ -172,6 +173,11 @@ struct GroupSettings {
   std::shared_ptr<EventLoop> event_loop;  ///< null: ReplicatedStore starts its own loop thread
   std::shared_ptr<LogSink> log;           ///< null: log lines are discarded
   RequestObserver observer = {};          ///< optional
+
+  /// Returns `conflict_resolution`, or its default.
+  [[nodiscard]] ConflictPolicy conflict_policy() const {
+    return conflict_resolution.value_or(ConflictPolicy::last_write_wins);
+  }
 };
 
 /// The configuration of one group, passed to `ReplicatedStore::open`.

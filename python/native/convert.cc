@@ -39,7 +39,7 @@ class Fields {
   }
   /// Reads a string field and converts the string with `parse`.
   template <class T>
-  void take_word(const char* field, T& into, Result<T> (*parse)(std::string_view)) {
+  void take_word(const char* field, auto& into, Result<T> (*parse)(std::string_view)) {
     std::string word;
     take(field, word);
     if (word.empty()) return;

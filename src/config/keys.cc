@@ -174,9 +174,14 @@ Keys<GroupDraft> make_write_keys() {
 
 Keys<GroupDraft> make_conflict_keys() {
   using T = GroupDraft;
-  return {key("conflict_resolution", GODWIT_FIELD(config.conflict_resolution),
-              "how concurrent writes to the same key are resolved; across a failover, the new "
-              "primary's write always wins"),
+  return {{{"conflict_resolution",
+            "`last_write_wins`, `first_write_wins`, `primary_wins`, `merge`, `manual`",
+            "last_write_wins",
+            "how concurrent writes to the same key are resolved; across a failover, the new "
+            "primary's write always wins"},
+           [](T& into, const Value& given) {
+             return read_value(given, into.config.conflict_resolution.emplace());
+           }},
           key("merger", GODWIT_FIELD(config.merger),
               "function that combines conflicting versions if `conflict_resolution` is `merge`: "
               "`json`, `join`, `counter`, `set`, `max` or `min`"),

@@ -31,7 +31,7 @@ std::map<std::string, std::string> shared_settings_of(const GroupConfig& config)
       {"read_preference", encode(config.read_preference)},
       {"max_staleness", encode(config.max_staleness)},
       {"max_replication_lag", encode(config.max_replication_lag)},
-      {"conflict_resolution", encode(config.conflict_resolution, config.merger)},
+      {"conflict_resolution", encode(config.conflict_policy(), config.merger)},
       {"conflict_retention", encode(config.conflict_retention)},
       {"keep_versions", encode(config.keep_versions)},
       {"late_write_window", encode(config.late_write_window)},

@@ -11,5 +11,5 @@ godwit_add_library(objects
   DEPS base world store store_coding store_s3 transfer replica group
   TESTS protocol/config_test.cc protocol/listing_test.cc
         records/access_keys_test.cc
-        lifecycle_test.cc versions_test.cc
+        lifecycle_test.cc public_access_test.cc versions_test.cc
   TEST_DEPS primary repair store_file store_layers store_memory)

@@ -1,5 +1,9 @@
 #include "objects/public_access.h"
 
+#include <algorithm>
+
+#include "base/packing.h"
+
 #include <array>
 #include <utility>
 
@@ -27,6 +31,12 @@ S3Result<AccessLimits> parse_access_block(std::string_view xml) {
     limits.*flag = value.value_or(false);
   }
   return limits;
+}
+
+std::string access_block_document(const AccessLimits& limits) {
+  XmlWriter document(kAccessBlockRoot);
+  for (const auto& [name, flag] : kAccessBlockFlags) document.flag(name, limits.*flag);
+  return document.finish();
 }
 
 S3Result<std::string> parse_ownership(std::string_view xml) {
@@ -82,11 +92,45 @@ S3Result<void> check_access_limits(const Fields& fields, const std::string& buck
   return {};
 }
 
+std::string without_revoked_access(const std::string& bucket, const std::string& record,
+                                   const std::string& other) {
+  Fields own = Unpacker(record).pairs();
+  const Fields theirs = Unpacker(other).pairs();
+  const auto has_public_policy = [&bucket](const Fields& fields) {
+    const auto text = fields.find(kPolicySetting.field);
+    const auto policy = BucketPolicy::parse(text == fields.end() ? "" : text->second, bucket);
+    return policy && policy->is_public();
+  };
+  const auto has_public_acl = [](const Fields& fields) {
+    const auto acl = fields.find(kAclSetting.field);
+    return acl != fields.end() && acl->second != acl_name(Acl::owner_only);
+  };
+  // The other policy may grant rights that have been revoked since, and this one may deny some.
+  AccessLimits limits = access_limits_in(own);
+  const AccessLimits before = limits;
+  const AccessLimits their_limits = access_limits_in(theirs);
+  for (const auto& [name, flag] : kAccessBlockFlags) limits.*flag |= their_limits.*flag;
+  limits.ignores_public_policy |= has_public_policy(own) && !has_public_policy(theirs);
+  limits.ignores_public_acls |= their_limits.disables_acls && !limits.disables_acls;
+  const bool is_made_private = has_public_acl(own) && !has_public_acl(theirs);
+  if (is_made_private) own.erase(kAclSetting.field);
+  const auto has_changed = [&](const auto& each) {
+    const auto& [name, flag] = each;
+    return limits.*flag != before.*flag;
+  };
+  if (std::ranges::any_of(kAccessBlockFlags, has_changed)) {
+    own[kAccessBlockSetting.field] = access_block_document(limits);
+  } else if (!is_made_private) {
+    return record;
+  }
+  Packer packer;
+  packer.add(own);
+  return packer.take();
+}
+
 S3Result<std::string> normalize_access_block(std::string_view xml, const std::string& /*bucket*/) {
   GODWIT_TRY(const AccessLimits limits, parse_access_block(xml));
-  XmlWriter document(kAccessBlockRoot);
-  for (const auto& [name, flag] : kAccessBlockFlags) document.flag(name, limits.*flag);
-  return document.finish();
+  return access_block_document(limits);
 }
 
 S3Result<std::string> ownership_document(std::string_view ownership) {

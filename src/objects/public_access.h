@@ -24,6 +24,12 @@ inline constexpr std::string_view kOwnerEnforced = "BucketOwnerEnforced";
 [[nodiscard]] S3Result<void> check_access_limits(const Fields& fields, const std::string& bucket,
                                                  BucketSetting setting, std::string_view text);
 
+/// Returns the bucket's `record` without the public access that `other`, a diverged record of the
+/// same bucket, has taken away. Never grants anything.
+[[nodiscard]] std::string without_revoked_access(const std::string& bucket,
+                                                 const std::string& record,
+                                                 const std::string& other);
+
 [[nodiscard]] S3Result<std::string> normalize_access_block(std::string_view xml,
                                                            const std::string& bucket);
 inline constexpr BucketSetting kAccessBlockSetting{

@@ -52,6 +52,7 @@ class FailureLog {
   [[nodiscard]] std::vector<PersistentFailure> persistent() const;
   /// Returns the total number of failures.
   [[nodiscard]] std::uint64_t count() const { return count_; }
+  [[nodiscard]] LogSink& sink() const { return log_; }
 
  private:
   /// Consecutive failures of an activity.

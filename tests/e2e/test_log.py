@@ -458,6 +458,7 @@ def test_no_write_is_replayed_into_a_new_bucket_of_the_same_name(trio):
     trio.daemon.kill()
     take_away(trio, "a")
     s3 = trio.crash_and_restart().s3
+    trio.daemon.cli("targets", "resume", "b")
     trio.daemon.cli("failover", "b", "--yes")
     s3.delete_bucket(Bucket="tenant")
     s3.create_bucket(Bucket="tenant")

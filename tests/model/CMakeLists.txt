@@ -24,3 +24,10 @@ godwit_add_gtest(log_model_test
           log/losses_model.cc log/runs_model.cc)
 add_test(NAME log_model_long COMMAND log_model_test)
 set_tests_properties(log_model_long PROPERTIES LABELS long)
+
+godwit_add_gtest(succession_model_test
+  SOURCES log/succession_model.cc log/succession_model_test.cc DEPS log_primary)
+add_dependencies(extended_programs succession_model_test)
+add_test(NAME succession_model COMMAND succession_model_test --gtest_filter=Succession.*)
+add_test(NAME succession_model_long COMMAND succession_model_test --gtest_filter=LongSuccession.*)
+set_tests_properties(succession_model_long PROPERTIES LABELS long)

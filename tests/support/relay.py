@@ -16,6 +16,27 @@ from support.ports import reserve_port
 
 CHUNK_SIZE = 1 << 16
 MAX_CHUNKS_IN_FLIGHT = 64  # Per connection and direction, on a link with latency.
+MAX_OVERSLEEP = 0.005  # A Wire loses no bandwidth to a thread that wakes up this many seconds late.
+
+
+class Wire:
+    """One direction of a network link, whose bandwidth the connections of several Relays share.
+
+    A test may change `bytes_per_second` at any time. `carried_bytes` counts all data so far.
+    """
+
+    def __init__(self, bytes_per_second=math.inf):
+        self.bytes_per_second, self.carried_bytes = bytes_per_second, 0
+        self._busy_until, self._lock = 0, threading.Lock()
+
+    def carry(self, size):
+        """Waits until `size` bytes have crossed, after the data that other threads have sent."""
+        with self._lock:
+            now = time.monotonic()
+            start = max(self._busy_until, now - MAX_OVERSLEEP)
+            end = self._busy_until = start + size / self.bytes_per_second
+            self.carried_bytes += size
+        time.sleep(max(0, end - now))
 
 
 class Relay:
@@ -30,12 +51,13 @@ class Relay:
     `target` is a loopback port or a URL. `bytes_per_second` limits all connections and both
     directions together. `tls` is a server-side ssl.SSLContext with which the relay terminates TLS.
     `round_trip` is the latency in seconds, half of which applies to each direction.
+    `wires` are the two Wires that carry the data to and from the target.
     Connections take turns with up to `chunk_size` bytes; with `tls`, keep the default.
     `delivered_bytes` counts the bytes forwarded in both directions, and `requests` the HTTP requests.
     """
 
     def __init__(self, target, *, bytes_per_second=None, tls=None, round_trip=0,
-                 chunk_size=CHUNK_SIZE):
+                 chunk_size=CHUNK_SIZE, wires=None):
         if isinstance(target, int):
             self._target = ("127.0.0.1", target)
         else:
@@ -46,6 +68,7 @@ class Relay:
         self.port = reserve_port()
         self.endpoint = f"{'https' if tls else 'http'}://127.0.0.1:{self.port}"
         self._tls, self._round_trip, self._chunk_size = tls, round_trip, chunk_size
+        self._wires = wires
         self._changed = threading.Condition()
         self._byte_limit = math.inf  # Forwarding stops when delivered_bytes reaches this value.
         self._busy_until = 0
@@ -161,6 +184,8 @@ class Relay:
                         data = source.recv(self._chunk_size)
                         if not self._admit(source, len(data)):
                             return
+                        if self._wires:
+                            self._wires[source is server].carry(len(data))
                         if source is client and data.find(b" HTTP/1.1\r\n", 0, 2048) >= 0:
                             with self._changed:
                                 self.requests += 1

@@ -106,11 +106,12 @@ Result<Page> read_history(const CatalogRows& rows, ListOptions range) {
 
 class RowListing final : public Listing {
  public:
-  RowListing(ReplicaSet& stores, ListOptions range) : stores_(stores), range_(std::move(range)) {}
+  RowListing(ReplicaSet& stores, ListOptions range, Freshness freshness)
+      : stores_(stores), range_(std::move(range)), freshness_(freshness) {}
 
   Task<Page> next(const Context& context) override {
     GODWIT_CO_CHECK(context.check());
-    GODWIT_CO_CHECK(co_await stores_.await_readable(context));
+    if (freshness_ == Freshness::latest) GODWIT_CO_CHECK(co_await stores_.await_readable(context));
     GODWIT_CO_CHECK(stores_.replica().check_readable());
     // A folder without an object is no part of the log.
     if (range_.depth == Depth::directories || !catalog::kind_of(range_.prefix).is_addressable)
@@ -135,12 +136,14 @@ class RowListing final : public Listing {
  private:
   ReplicaSet& stores_;
   ListOptions range_;
+  const Freshness freshness_;
 };
 
 }  // namespace
 
-std::unique_ptr<Listing> list_rows(ReplicaSet& stores, const ListOptions& range) {
-  return std::make_unique<RowListing>(stores, range);
+std::unique_ptr<Listing> list_rows(ReplicaSet& stores, const ListOptions& range,
+                                   Freshness freshness) {
+  return std::make_unique<RowListing>(stores, range, freshness);
 }
 
 format::Table table_of(std::string_view key) {

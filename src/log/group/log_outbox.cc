@@ -74,10 +74,11 @@ asio::awaitable<void> LogOutbox::run(Context context, Send send) {
 asio::awaitable<void> LogOutbox::serve(Context context, std::string destination, Send send) {
   Queue& queue = queues_.at(destination);
   for (Duration pause = kMinSendPause; std::exchange(queue.has_news, false);) {
-    if (co_await send_page(context, destination, send)) {
-      pause = kMinSendPause;
-      continue;
-    }
+    const std::uint64_t before = queue.delivered;
+    const Result<void> sent = co_await send_page(context, destination, send);
+    // A subscriber that rejects one request in ten would hardly ever take a whole page.
+    if (sent || queue.delivered > before) pause = kMinSendPause;
+    if (sent) continue;
     queue.has_news = true;
     if (!co_await context.sleep(std::exchange(pause, std::min(2 * pause, kMaxSendPause)))) break;
   }
@@ -128,6 +129,7 @@ Task<void> LogOutbox::send_page(const Context& context, const std::string& desti
       for (const RowKey& notice : notices) draft.erase(notice);
       return {};
     }));
+    queue.delivered += notices.size();
   }
   queue.has_news = true;
   co_return sent;

@@ -25,6 +25,7 @@ class LogOutbox final : public group::Outbox {
  private:
   struct Queue {
     group::Backlog backlog;
+    std::uint64_t delivered = 0;
     bool has_news = false;  ///< The sender must read the catalog again.
     bool has_sender = false;
   };

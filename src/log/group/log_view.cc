@@ -67,7 +67,8 @@ Task<bool> LogView::is_replicated(const Context& /*context*/, const std::string&
 }
 
 Result<void> LogView::check_complete() const {
-  if (!stores_.has_primary() && stores_.replica().journal().received().empty())
+  if (!stores_.has_primary() &&
+      (!stores_.local().is_open() || stores_.replica().journal().received().empty()))
     return fail(Code::unavailable, "store '" + options().store + "' has not joined the group yet");
   if (!stores_.replica().importer().is_adopting()) return {};
   return fail(Code::unavailable, "store '" + options().store + "' is still being adopted");

@@ -37,19 +37,25 @@ Result<void> check_write(const std::string& key, const WriteParams& options) {
   return check_addressable(key);
 }
 
-/// A completion names its parts in its own entry, so their list needs no row.
-bool is_part_list(const std::string& key) {
-  return catalog::kind_of(key).has_draft && replica::part_number_in(key) == 0;
+/// The entry of a completion has the list of the parts, and also marks the upload as completed.
+bool is_part_of_completion(const std::string& key, const replica::Operation& operation) {
+  if (catalog::kind_of(key).has_draft) return replica::part_number_in(key) == 0;
+  const auto* const put = std::get_if<replica::Put>(&operation);
+  if (put == nullptr || !replica::is_upload_state(key) ||
+      key != replica::upload_record_key(replica::upload_id_in(key)))
+    return false;
+  const auto upload = replica::decode_upload(put->body->begun);
+  return upload && !upload->etag.empty();
 }
 
 }  // namespace
 
-PrimaryGroup::PrimaryGroup(World& world, GroupOptions options, FailureLog& failures)
+PrimaryGroup::PrimaryGroup(World& world, GroupOptions options, FailureLog& failures, Events& events)
     : world_(world),
       failures_(failures),
       options_(std::move(options)),
       pace_(options_.detection),
-      events_(world),
+      events_(events),
       background_(Context(world).with_cancel(stop_.token())),
       loops_(world.executor()) {}
 
@@ -57,14 +63,9 @@ Task<std::unique_ptr<PrimaryGroup>> PrimaryGroup::open(const Context& context,
                                                        std::vector<ReplicaSet::Setup> stores,
                                                        const SetFactory& make_set,
                                                        const GroupOptions& options,
-                                                       FailureLog& failures) {
-  std::unique_ptr<PrimaryGroup> group(new PrimaryGroup(context.world(), options, failures));
-  for (ReplicaSet::Setup& store : stores) {
-    ReplicaOptions& replica = store.options.replica;
-    replica.keeps_versions = options.keep_versions > Duration();
-    replica.installer.has_other_writers = options.detection.others_write;
-    replica.on_delete = std::bind_front(&PrimaryGroup::judge_delete, group.get());
-  }
+                                                       FailureLog& failures, Events& events) {
+  std::unique_ptr<PrimaryGroup> group(new PrimaryGroup(context.world(), options, failures, events));
+  for (ReplicaSet::Setup& store : stores) group->prepare(store.options.replica);
   ReplicaSet& set = *(group->stores_ = make_set(stores));
   if (const Result<void> started = co_await set.start(context); !started) {
     const Context ended = context.with_timeout({});
@@ -76,14 +77,22 @@ Task<std::unique_ptr<PrimaryGroup>> PrimaryGroup::open(const Context& context,
   group->outbox_.emplace(context.world(), set, failures);
   set.observe({std::bind_front(&PrimaryGroup::observe, group.get()),
                std::bind_front(&PrimaryGroup::on_epoch, group.get()),
-               std::bind_front(&PrimaryGroup::on_move, group.get())});
+               std::bind_front(&PrimaryGroup::on_move, group.get()),
+               [&own = *group] { return status_of(own.world_, *own.stores_); },
+               [&own = *group] { return own.set_aside_; }});
   group->loops_.spawn(group->maintain());
   group->loops_.spawn(group->scrub_when_due());
   co_return group;
 }
 
+void PrimaryGroup::prepare(ReplicaOptions& store) {
+  store.keeps_versions = options_.keep_versions > Duration();
+  store.installer.has_other_writers = options_.detection.others_write;
+  store.on_delete = std::bind_front(&PrimaryGroup::judge_delete, this);
+}
+
 Scanner& PrimaryGroup::scanner_of(const Member& member) {
-  return scanners_.try_emplace(member.name(), *member.replica(), pace_).first->second;
+  return scanners_.try_emplace(member.replica(), *member.replica(), pace_).first->second;
 }
 
 ExternalChange PrimaryGroup::judge_delete() {
@@ -93,6 +102,11 @@ ExternalChange PrimaryGroup::judge_delete() {
 }
 
 void PrimaryGroup::observe(const format::Entry& entry) {
+  if (entry.ends_conflict()) {
+    ++metrics_.conflicts_detected;
+    if (stores_->policy().on_conflict != ConflictPolicy::manual) ++metrics_.conflicts_resolved;
+    events_.emit({.type = EventType::conflict_detected, .key = entry.rows(0).key()});
+  }
   for (const format::Row& row : entry.rows()) {
     if (row.table() == format::RECORD) journal_.add(row.key());
     if (row.table() == format::EVENT && !row.is_tombstone()) outbox_->on_added(row.key());
@@ -137,7 +151,7 @@ Task<Receipt> PrimaryGroup::apply(const Context& context, const std::string& key
                                   replica::Operation operation, const WriteParams& options) {
   const MonoTime begun = world_.mono_now();
   GODWIT_CO_CHECK(check_write(key, options));
-  if (is_part_list(key)) co_return Receipt();
+  if (is_part_of_completion(key, operation)) co_return Receipt();
   if (must_refresh(key, true)) {
     Result<void> fresh = co_await refresh(context, key);
     // Whether a bucket exists, and is empty, depends on all its keys.
@@ -200,7 +214,14 @@ Task<Receipt> PrimaryGroup::write(const Context& context, Leader& leader, const 
   GODWIT_CO_CHECK(index);
   if (options_.waits_for_installs && catalog::kind_of(key).is_user_data) {
     auto installed = co_await leader.wait_until_installed(context, key, *index, mode);
-    if (!installed) co_return fail(std::move(installed).error().with(Outcome::applied));
+    // The cause must not look like a condition that the write has failed to meet.
+    if (!installed) {
+      const bool is_own_limit = !context.check();
+      co_return fail(Error(is_own_limit ? installed.error().code() : Code::unavailable,
+                           "the write is committed, but its plain object is not ready: " +
+                               installed.error().message())
+                         .with(Outcome::applied));
+    }
   }
   co_return receipt;
 }
@@ -269,7 +290,12 @@ Task<group::ReadResult> PrimaryGroup::read(const Context& context, const RowFind
   const Peer* server = source;
   const BodyReader from_targets = [&](const format::Body& body) -> Task<GetResult> {
     for (Peer* const target : targets) {
-      Result<GetResult> object = co_await target->open_body(context, body, options.range);
+      const auto open = [&](const Context& each) {
+        return target->open_body(each, body, options.range);
+      };
+      const bool is_last = target == targets.back() && router_->excludes_primary(options);
+      Result<GetResult> object =
+          co_await (is_last ? open(context) : promptly<GetResult>(context, open));
       if (!object) continue;
       server = target;
       co_return object;
@@ -327,9 +353,11 @@ GroupStatus PrimaryGroup::status() const {
   GroupStatus status = status_of(world_, *stores_);
   status.conflicts = conflicts_;
   for (const auto& [epoch, count] : set_aside_) status.set_aside += count;
-  for (const auto& [store, scanner] : scanners_) {
-    status.left_out += scanner.omissions().left_out;
-    status.unreadable += scanner.omissions().unreadable;
+  for (const Member* const member : stores_->members()) {
+    const auto scanner = scanners_.find(member->replica());
+    if (scanner == scanners_.end()) continue;
+    status.left_out += scanner->second.omissions().left_out;
+    status.unreadable += scanner->second.omissions().unreadable;
   }
   status.being_written = pace_.being_written();
   status.background_errors = failures_.count();
@@ -432,8 +460,10 @@ Task<void> PrimaryGroup::count_review_items() {
   if (!stores_->has_primary()) items.clear();  // Only one node reports them.
   set_aside_.clear();
   conflicts_ = 0;
-  for (const format::Row& item : items)
-    ++(is_set_aside(item) ? set_aside_[item.diverged_at().epoch_number()] : conflicts_);
+  for (const format::Row& item : items) {
+    if (is_set_aside(item)) ++set_aside_[item.diverged_at().epoch_number()];
+    if (!is_set_aside(item) && !item.awaits_replay()) ++conflicts_;
+  }
   co_return Result<void>();
 }
 

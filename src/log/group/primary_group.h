@@ -26,11 +26,13 @@ class PrimaryGroup final : public group::GroupInterface {
  public:
   using SetFactory = std::function<std::unique_ptr<ReplicaSet>(std::span<const ReplicaSet::Setup>)>;
 
-  /// Sets the options of `stores` that follow from `options`, and passes them to `make_set`.
-  /// `failures` must outlive the result. Errors: those of ReplicaSet::start.
+  /// Calls `prepare` for each of `stores`, and passes them to `make_set`. `failures` and `events`
+  /// must outlive the result. Errors: those of ReplicaSet::start.
   [[nodiscard]] static Task<std::unique_ptr<PrimaryGroup>> open(
       const Context& context, std::vector<ReplicaSet::Setup> stores, const SetFactory& make_set,
-      const GroupOptions& options, FailureLog& failures);
+      const GroupOptions& options, FailureLog& failures, Events& events);
+  /// Sets the options of a store that follow from the group's.
+  void prepare(ReplicaOptions& store);
 
   Task<Receipt> apply(const Context& context, const std::string& key, replica::Operation operation,
                       const WriteParams& options) override;
@@ -60,13 +62,9 @@ class PrimaryGroup final : public group::GroupInterface {
   /// REQUIRES: the store of `member` is open.
   [[nodiscard]] Scanner& scanner_of(const Member& member);
   [[nodiscard]] const GroupOptions& options() const { return options_; }
-  /// Returns the number of writes that await review, by the epoch in which their log has diverged.
-  [[nodiscard]] const std::map<std::uint64_t, std::uint64_t>& set_aside() const {
-    return set_aside_;
-  }
 
  private:
-  PrimaryGroup(World& world, GroupOptions options, FailureLog& failures);
+  PrimaryGroup(World& world, GroupOptions options, FailureLog& failures, Events& events);
 
   [[nodiscard]] ExternalChange judge_delete();
   void observe(const format::Entry& entry);
@@ -101,12 +99,12 @@ class PrimaryGroup final : public group::GroupInterface {
   std::optional<ReadRouter> router_;
   std::optional<LogView> view_;
   std::optional<LogOutbox> outbox_;
-  std::map<std::string, Scanner> scanners_;  ///< by store
+  std::map<const Replica*, Scanner> scanners_;
   group::RecordJournal journal_;
-  Events events_;
+  Events& events_;
   ReplicationMetrics metrics_;
   std::uint64_t conflicts_ = 0;
-  std::map<std::uint64_t, std::uint64_t> set_aside_;
+  std::map<std::uint64_t, std::uint64_t> set_aside_;  ///< by the epoch of the divergence
   bool are_reviews_counted_ = false;
   ConditionVariable has_work_;
   CancelSource stop_;

@@ -5,6 +5,27 @@
 
 namespace godwit::log {
 
+/// Runs a `read` that another store could serve too, and cancels it after a second without a
+/// response. The body of a result may take longer.
+template <class T>
+[[nodiscard]] Task<T> promptly(const Context& context,
+                               std::function<Task<T>(const Context&)> read) {
+  CancelSource is_late(context.cancel());
+  CancelSource has_responded(context.cancel());
+  const auto watch = [&]() -> asio::awaitable<void> {
+    const Context waiting = context.with_cancel(has_responded.token());
+    if (co_await waiting.sleep(std::chrono::seconds(1)) && waiting.check()) is_late.cancel();
+  };
+  TaskGroup watching(context.world().executor());
+  watching.spawn(watch());
+  const Context brief = context.with_cancel(is_late.token());
+  Result<T> result = co_await read(brief);
+  has_responded.cancel();
+  co_await watching.join();
+  if (brief.check()) co_return result;
+  co_return fail(Code::timed_out, "the store has not responded within a second");
+}
+
 /// Chooses the store that serves a body. The row always comes from the primary's catalog, and a
 /// body is immutable, so no choice can make a read stale. Thread safety: engine executor only.
 class ReadRouter {

@@ -23,7 +23,9 @@ TargetStatus status_of_target(const Peer& store, const StoreReport& report) {
                       .dead_letters = report.holes,
                       .holes = report.holes,
                       .in_doubt = report.doubts,
-                      .round_trip = store.latency()};
+                      .round_trip = store.latency(),
+                      .workers = store.options().workers,
+                      .reads_suspended = !store.serves_reads()};
   if (store.state().is_filling) {
     status.state = State::syncing;
     status.standing = Standing::joining;
@@ -31,13 +33,18 @@ TargetStatus status_of_target(const Peer& store, const StoreReport& report) {
                    .total_bytes = report.missing.bytes,
                    .is_total_known = false};
   }
+  status.is_leaving = store.is_leaving;
+  status.reads_locally = report.reads_locally && store.is_available();
   if (store.is_paused()) status.state = State::paused;
   if (const Error* const fault = store.fault()) status.last_error = fault->to_string();
   return status;
 }
 
 void add_replication(const Replication& replication, GroupStatus& group) {
-  if (replication.refusal) group.refusal = {group.at, "", replication.refusal->to_string()};
+  if (replication.refusal) {
+    group.refusal = {group.at - replication.refused_for, replication.missing_target,
+                     replication.refusal->to_string()};
+  }
   group.writes_degraded = replication.degraded_writes;
   group.copies_written = replication.copies_written;
   for (const Replication::Target& known : replication.targets) {

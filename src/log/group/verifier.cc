@@ -116,7 +116,8 @@ class Verifier {
   /// Returns the checksums of the bytes that `member` has for `body`.
   Task<std::string> read(Member& member, const format::Body& body) {
     GODWIT_CO_TRY(const GetResult object,
-                  co_await member.replica()->open_body(context_, body, std::nullopt));
+                  co_await member.replica()->open_body(context_, body, std::nullopt,
+                                                       Replica::OnDamage::only_fail));
     transfer::BlockChecksums checksums;
     transfer::BlockHashingBody hashed(*object.body, checksums);
     Bytes size = 0;

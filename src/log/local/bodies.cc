@@ -383,10 +383,12 @@ Task<PutResult> Bodies::copy_spare(const Context& context, const format::Body& b
 }
 
 Task<PutResult> Bodies::copy_occupant(const Context& context, const format::Location& body,
-                                      const std::string& to) {
+                                      const std::string& to, PutOptions options) {
   const std::vector<Piece> pieces = split(body.key(), body.size());
-  PutOptions options;
-  if (store_.capabilities().server_side_copy && pieces.size() == 1) {
+  // In a directory, a link needs two syncs, whereas small background puts share theirs.
+  const bool shares_syncs =
+      options.is_background && store_.capabilities().appends && body.size() <= 64 * kKiB;
+  if (store_.capabilities().server_side_copy && pieces.size() == 1 && !shares_syncs) {
     const CopySource source{.store = &store_,
                             .key = body.key(),
                             .if_match = body.store_etag(),

@@ -132,10 +132,11 @@ class Bodies {
   [[nodiscard]] Task<PutResult> copy_spare(const Context& context, const format::Body& body,
                                            const format::Location& location, const std::string& to,
                                            const PutOptions& options);
-  /// Copies the object under a key's own name, with its metadata, to the spare `to`.
-  /// Errors: precondition_failed if that object has been replaced.
+  /// Copies the object under a key's own name, with its metadata, to the spare `to`. Only
+  /// the `is_background` of `options` counts. Errors: precondition_failed if that object has been
+  /// replaced.
   [[nodiscard]] Task<PutResult> copy_occupant(const Context& context, const format::Location& body,
-                                              const std::string& to);
+                                              const std::string& to, PutOptions options);
   /// Writes the whole object `source` to the name `to`.
   [[nodiscard]] Task<PutResult> stream(const Context& context, const GetResult& source,
                                        const std::string& to, const PutOptions& options);

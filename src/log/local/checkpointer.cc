@@ -57,13 +57,14 @@ void Checkpointer::notify() {
 
 asio::awaitable<void> Checkpointer::run(Context context) {
   constexpr Duration kPauseAfterFailure = std::chrono::seconds(10);
-  while (context.check()) {
+  // A checkpoint can fail at its very end, and only a success clears that failure.
+  for (Result<void> written; context.check();) {
     const bool renews = world_.mono_now() >= next_renewal_;
-    if (!renews && !is_due(growth())) {
+    if (!renews && !is_due(growth()) && written) {
       std::ignore = co_await became_due_.wait(context, std::min(next_renewal_, next_retry_));
       continue;
     }
-    const Result<void> written = co_await (renews ? renew(context) : write_if_due(context));
+    written = co_await (renews ? renew(context) : write_if_due(context));
     if (renews && written) next_renewal_ = world_.mono_now() + kRenewalInterval;
     parts_.failures.record({"write a checkpoint", parts_.objects.store().identity().url}, written);
     if (!written) std::ignore = co_await context.sleep(kPauseAfterFailure);

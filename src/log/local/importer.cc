@@ -122,9 +122,14 @@ Task<ExternalChange> Importer::review_at_target(const Context& context, const Fi
   if (parts_.others == nullptr) co_return fail(primary_has_moved());
   format::Row version = version_of(row_of(*finding.object));
   version.mutable_body()->set_id(stranger_id(options_.store, *finding.object));
-  GODWIT_CO_CHECK(co_await parts_.others->add_review_item(context, review_item(version)));
-  co_return fail(Error(Code::unavailable, "another program's object is on its way to the review")
-                     .at(location_of(parts_.store, "head", finding.key)));
+  format::Row item = review_item(std::move(version));
+  // The earlier objects of a new target are no changes, and neither are godwit's own.
+  item.set_awaits_replay(options_.submits_changes && !parts_.journal.notes().is_filling() &&
+                         !is_body_id_of(body_id_of(*finding.object), options_.group, finding.key));
+  if (item.awaits_replay() && !finding.is_uninstalled && !finding.is_missing)
+    item.set_replaces(std::string(body_id_in(finding.row)));
+  GODWIT_CO_CHECK(co_await parts_.others->add_review_item(context, item));
+  co_return ExternalChange::held;
 }
 
 Task<ExternalChange> Importer::review(const Context& context, const Finding& finding) {

@@ -37,6 +37,7 @@ class Importer {
   struct Parts {
     Store& store;
     Catalog& catalog;
+    const Journal& journal;
     Sequencer& sequencer;
     Installer& installer;
     OtherStores* others = nullptr;  ///< null in a group of one store
@@ -48,6 +49,7 @@ class Importer {
     std::string group;
     std::string store;
     bool has_other_writers = false;
+    bool submits_changes = false;  ///< see InstallerOptions
     DeletePolicy on_delete;
   };
 
@@ -69,7 +71,7 @@ class Importer {
   [[nodiscard]] Task<void> adopt_early(const Context& context, const std::string& key);
 
   /// Commits an entry that explains `finding`, unless the key has changed meanwhile. A target only
-  /// asks the primary for a review item, and fails until it has applied that item.
+  /// asks the primary for a review item, and returns `held`.
   [[nodiscard]] Task<ExternalChange> review(const Context& context, const Finding& finding);
 
  private:

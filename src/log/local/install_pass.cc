@@ -53,8 +53,9 @@ class Installer::Pass {
     GODWIT_CO_CHECK(co_await read_state());
     is_seen_ = true;
     const NameFacts recorded = gather_facts();
-    const bool may_differ =
-        installer_.options_.has_other_writers || next_install_step(recorded) == InstallStep::fetch;
+    const InstallerOptions& options = installer_.options_;
+    const bool may_differ = options.has_other_writers || options.submits_changes ||
+                            next_install_step(recorded) == InstallStep::fetch;
     // A missing body may have been at the name all along, as in a prefilled target.
     const bool drops_missing = find_body([](const Location& body) {
                                  return body.is_missing() && body.role() == Location::OBSOLETE;
@@ -84,6 +85,8 @@ class Installer::Pass {
       change = co_await review();
     // The key may have changed meanwhile, so that the finding is still unexplained.
     if (step == InstallStep::review && change == ExternalChange::none) co_return co_await inspect();
+    if (step == InstallStep::review && change == ExternalChange::held)
+      change = ExternalChange::written;
     if (!installer_.refused_.contains(key_)) installer_.revisit(key_);
     co_return change;
   }
@@ -339,16 +342,19 @@ class Installer::Pass {
     const bool is_uninstalled = work != installer_.work_.end() &&
                                 work->second.written > work->second.installed &&
                                 (!state_.row || has_spare);
-    const Finding finding{key_, stranger_, state_.row, is_uninstalled, has_spare};
+    const bool is_missing = current() != nullptr && current()->is_missing();
+    const Finding finding{key_, stranger_, state_.row, is_uninstalled, has_spare, is_missing};
     GODWIT_CO_TRY(const ExternalChange change, co_await parts_.review(context_, finding));
     GODWIT_CO_CHECK(co_await read_state());
     co_return change;
   }
 
   Task<void> review_and_look_again() {
-    GODWIT_CO_CHECK(co_await review());
+    GODWIT_CO_TRY(const ExternalChange change, co_await review());
     is_seen_ = false;
-    co_return Result<void>();
+    if (change != ExternalChange::held) co_return Result<void>();
+    co_return fail(Error(Code::unavailable, "another program's object is on its way to the primary")
+                       .at(location_of(parts_.store, "head", key_)));
   }
 
   /// Errors, all not applied: `lost_body` if no store has the body.
@@ -431,8 +437,11 @@ class Installer::Pass {
 
   Task<void> preserve() {
     Location& body = *occupant();
+    // Only a link works on a full disk.
+    const Work& work = installer_.work_.at(key_);
+    const PutOptions options{.is_background = !work.is_awaited && work.failures == 0};
     co_return co_await write_spare(body, [&](const std::string& name) {
-      return parts_.bodies.copy_occupant(context_, body, name);
+      return parts_.bodies.copy_occupant(context_, body, name, options);
     });
   }
 

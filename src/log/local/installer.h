@@ -32,6 +32,7 @@ struct Finding {
   const OptionalRow& row;                   ///< the current version, as the installer has read it
   bool is_uninstalled = false;  ///< The last write awaits its install, so it is the later one.
   bool has_spare = false;       ///< The store still has the body of `row`.
+  bool is_missing = false;      ///< The store has never had that body.
 };
 
 /// Returns the error for a body that is nowhere in the store.
@@ -40,6 +41,8 @@ struct Finding {
 struct InstallerOptions {
   Duration late_write_window = std::chrono::minutes(1);
   bool has_other_writers = false;  ///< Examine each name before it is changed.
+  /// Another program's write counts even while the store is a target. Also examines each name.
+  bool submits_changes = false;
   std::size_t max_concurrent_keys = 64;
 };
 
@@ -53,7 +56,8 @@ class Installer {
     Catalog& catalog;
     Bodies& bodies;
     FailureLog& failures;
-    /// Commits an entry that explains a finding. Only a vanished body may stay unexplained.
+    /// Commits an entry that explains a finding. Returns `held` for an object if that entry is
+    /// still on its way from the primary. Only a vanished body may stay unexplained.
     std::function<Task<ExternalChange>(const Context&, const Finding&)> review;
     OtherStores* others = nullptr;  ///< null in a group of one store
   };

@@ -287,15 +287,12 @@ Result<Place> Journal::note(const format::Notes& change) {
   return parts_.run.add(change);
 }
 
-std::map<RowId, format::Row> Journal::unapplied_rows() const {
-  std::map<RowId, format::Row> rows;
+void Journal::visit_unapplied(const std::function<bool(const format::Entry&)>& visit) const {
   for (const Pending& pending : pending_) {
     for (const Committed& piece : pending.pieces) {
-      for (const format::Row& row : piece.entry.rows())
-        rows[id_of(row)] = stamped(row, piece.entry);
+      if (!visit(piece.entry)) return;
     }
   }
-  return rows;
 }
 
 const Error* Journal::fault() const { return apply_error_ ? &*apply_error_ : parts_.run.fault(); }
@@ -402,6 +399,25 @@ void Journal::describe(format::Manifest& manifest) const {
   *manifest.mutable_notes() = notes_;
   const Place next = pending_.empty() ? parts_.run.durable().next() : pending_.front().place;
   *manifest.mutable_replay_from() = to_message(next);
+}
+
+std::map<RowId, format::Row> unapplied_rows(const Journal& journal) {
+  std::map<RowId, format::Row> rows;
+  journal.visit_unapplied([&rows](const format::Entry& piece) {
+    for (const format::Row& row : piece.rows()) rows[id_of(row)] = stamped(row, piece);
+    return true;
+  });
+  return rows;
+}
+
+bool may_change(const Journal& journal, const std::string& key) {
+  constexpr std::size_t kMaxEntries = 1000;
+  bool is_found = journal.unapplied() > kMaxEntries;
+  journal.visit_unapplied([&](const format::Entry& piece) {
+    is_found |= is_restoring(piece) || std::ranges::count(piece.rows(), key, &format::Row::key) > 0;
+    return !is_found;
+  });
+  return is_found;
 }
 
 }  // namespace godwit::log

@@ -104,8 +104,8 @@ class Journal {
   [[nodiscard]] const EpochEnds& applied() const { return applied_; }
   /// Returns the number of entries after that prefix.
   [[nodiscard]] std::size_t unapplied() const { return pending_.size(); }
-  /// Returns the last change of each row in the unapplied entries, as the catalog would keep it.
-  [[nodiscard]] std::map<RowId, format::Row> unapplied_rows() const;
+  /// Passes the pieces of the unapplied entries to `visit`, in order, while that returns true.
+  void visit_unapplied(const std::function<bool(const format::Entry&)>& visit) const;
   /// Returns the bodies of the unapplied entries. Call `advance` after excusing some.
   [[nodiscard]] NamedBodies& bodies() { return named_; }
   /// Returns why the log or the catalog makes no progress, or null.
@@ -176,5 +176,10 @@ class Journal {
   ConditionVariable has_work_;
   ConditionVariable progress_;
 };
+
+/// Returns the last change of each row in the unapplied entries, as the catalog would keep it.
+[[nodiscard]] std::map<RowId, format::Row> unapplied_rows(const Journal& journal);
+/// Returns false only if no unapplied entry changes a row of `key`. Takes a bounded time.
+[[nodiscard]] bool may_change(const Journal& journal, const std::string& key);
 
 }  // namespace godwit::log

@@ -247,4 +247,11 @@ Task<OpenedLog> open_log(const Context& context, LogObjects& objects, Catalog& c
   co_return co_await opening.run(has_marker);
 }
 
+Task<bool> is_log_closed(const Context& context, LogObjects& objects, Catalog& catalog) {
+  Loader no_rows(context, catalog, /*loads=*/false);
+  LogReader reader(objects, no_rows);
+  GODWIT_CO_TRY(const Tail tail, co_await reader.read(context));
+  co_return tail.is_closed() && tail.later_claims.empty();
+}
+
 }  // namespace godwit::log

@@ -43,4 +43,9 @@ struct OpenedLog {
 [[nodiscard]] Task<OpenedLog> open_log(const Context& context, LogObjects& objects,
                                        Catalog& catalog, bool has_marker, OtherStores* others);
 
+/// Returns true if no process has written since the last one has closed the log. Changes neither
+/// the store nor the catalog. Errors: those of LogReader::read.
+[[nodiscard]] Task<bool> is_log_closed(const Context& context, LogObjects& objects,
+                                       Catalog& catalog);
+
 }  // namespace godwit::log

@@ -135,10 +135,11 @@ Task<void> Replica::assemble(const Context& context, const OpenedLog& log) {
   GODWIT_CO_CHECK(co_await journal_->start(context, log.remainder));
   sequencer_.emplace(world_, Sequencer::Parts{*run_, catalog_, *journal_},
                      Sequencer::Options{options_.keeps_versions, resources_.others != nullptr});
-  importer_.emplace(world_,
-                    Importer::Parts{store, catalog_, *sequencer_, *installer_, resources_.others},
-                    Importer::Options{options_.group, options_.store,
-                                      options_.installer.has_other_writers, options_.on_delete});
+  importer_.emplace(
+      world_,
+      Importer::Parts{store, catalog_, *journal_, *sequencer_, *installer_, resources_.others},
+      Importer::Options{options_.group, options_.store, options_.installer.has_other_writers,
+                        options_.installer.submits_changes, options_.on_delete});
   checkpointer_.emplace(
       world_,
       Checkpointer::Parts{objects_, *run_, catalog_, *bodies_, *journal_, resources_.failures}, log,
@@ -344,6 +345,10 @@ Result<void> Replica::check_readable() const {
   return fail(Error(Code::unavailable, run_->error()->message()).caused_by(*run_->error()));
 }
 
+Task<bool> Replica::is_free(const Context& context) {
+  return is_log_closed(context, objects_, catalog_);
+}
+
 /// A replay cannot know which bodies an earlier process has put under their names.
 bool Replica::may_have(const Location& body) const {
   return !body.is_missing() || installer_->is_in_doubt(body.key());
@@ -407,7 +412,7 @@ Task<GetResult> Replica::or_elsewhere(const Context& context, Result<GetResult> 
 }
 
 Task<GetResult> Replica::open_body(const Context& context, const format::Body& body,
-                                   const std::optional<ByteRange>& range) {
+                                   const std::optional<ByteRange>& range, OnDamage on_damage) {
   for (std::string missing_at;;) {
     std::optional<Location> location;
     if (const StagedBody* const staged = journal_->bodies().find_staged(body.id())) {
@@ -423,7 +428,19 @@ Task<GetResult> Replica::open_body(const Context& context, const format::Body& b
     const std::string state = location->SerializeAsString();
     if (std::exchange(missing_at, state) == state) co_return no_such_object();
     Result<GetResult> object = co_await bodies_->open(context, body, *location, range);
-    if (!replica::is_not_found(object)) co_return object;
+    if (replica::is_not_found(object)) continue;
+    if (on_damage == OnDamage::only_fail) co_return object;
+    // The reader has the other stores, but only this one can repair its copy.
+    const auto repair = [this, damaged = *location](ByteRange, Error damage) -> Task<GetResult> {
+      installer_->repair(damaged);
+      co_return fail(std::move(damage));
+    };
+    if (!object && object.error().code() == Code::corrupted) installer_->repair(*location);
+    if (object) {
+      object->body = std::make_unique<ResumingBody>(
+          std::move(object->body), ByteRange{0, std::numeric_limits<Bytes>::max()}, repair);
+    }
+    co_return object;
   }
 }
 

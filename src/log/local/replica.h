@@ -77,6 +77,10 @@ class Replica {
 
   /// Fails with unavailable once another process is known to have the store.
   [[nodiscard]] Result<void> check_readable() const;
+  /// Returns true if the last process that has opened the store has also closed it.
+  [[nodiscard]] Task<bool> is_free(const Context& context);
+  /// Returns true if the store was opened as the only one of its group.
+  [[nodiscard]] bool is_alone() const { return resources_.others == nullptr; }
 
   struct Object {
     format::Row row;
@@ -87,10 +91,12 @@ class Replica {
   /// corrupted if the body is lost; invalid_argument for a range outside the body.
   [[nodiscard]] Task<Object> get(const Context& context, RowFinder find,
                                  std::optional<ByteRange> range = {}, BodyReader preferred = {});
+  enum class OnDamage : std::uint8_t { repair, only_fail };
   /// Opens this store's copy of a body, even before the body's entry is applied.
-  /// Errors: not_found if the store does not have the body.
+  /// Errors: not_found if the store does not have the body; corrupted.
   [[nodiscard]] Task<GetResult> open_body(const Context& context, const format::Body& body,
-                                          const std::optional<ByteRange>& range);
+                                          const std::optional<ByteRange>& range,
+                                          OnDamage on_damage = OnDamage::repair);
   /// Like `get`, without the body. Makes a request only for another program's object.
   [[nodiscard]] Task<Object> head(const Context& context, RowFinder find);
 

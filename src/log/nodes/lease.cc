@@ -31,6 +31,11 @@ std::chrono::seconds Lease::patience() const {
   return std::max(shortest_period_, patience_with(coordinator()));
 }
 
+/// Counts the other nodes with a seat, on which all nodes agree whatever their configs.
+std::ptrdiff_t Lease::count_seats() const {
+  return std::ranges::count_if(parts_.others, &RemoteNode::has_seat);
+}
+
 // The primary's side.
 
 bool Lease::is_primary() const { return state().epoch > 0 && state().primary == parts_.store; }
@@ -60,9 +65,9 @@ Result<void> Lease::check_serving() const {
 
 bool Lease::is_confirmed(MonoTime time) const {
   const auto vouching = std::ranges::count_if(parts_.others, [time](const RemoteNode& other) {
-    return time < other.contact().vouches_until;
+    return other.has_seat && time < other.contact().vouches_until;
   });
-  if (time <= confirmed_ || 2 * vouching >= std::ssize(parts_.others)) return true;
+  if (time <= confirmed_ || 2 * vouching >= count_seats()) return true;
   // Only an operator then revokes the lease. With a quorum, that failover can be a safe one.
   return named_in(state()).empty() && (!has_quorum_ || coordinator().is_billed());
 }
@@ -200,11 +205,12 @@ bool Lease::finds_primary_dead() const {
 bool Lease::is_primary_dead() const {
   if (!finds_primary_dead() || named_in(state()).empty()) return false;
   const auto agreeing = std::ranges::count_if(parts_.others, [this](const RemoteNode& other) {
-    return other.is_responsive() && other.contact().state_digest == parts_.roles.digest() &&
+    return other.has_seat && other.is_responsive() &&
+           other.contact().state_digest == parts_.roles.digest() &&
            other.contact().heartbeat.finds_primary_dead;
   });
   // The other nodes include the primary's but not this one, and so are as many as the targets.
-  return 2 * (1 + agreeing) > std::ssize(parts_.others);
+  return 2 * (1 + agreeing) > count_seats();
 }
 
 bool Lease::is_primary_lost() const {

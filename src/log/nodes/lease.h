@@ -73,6 +73,7 @@ class Lease {
  private:
   [[nodiscard]] const GroupState& state() const { return parts_.roles.state(); }
   [[nodiscard]] Coordinator& coordinator() const { return parts_.roles.coordinator(); }
+  [[nodiscard]] std::ptrdiff_t count_seats() const;
   [[nodiscard]] bool has_lease() const;
   [[nodiscard]] bool is_replaced() const;
   [[nodiscard]] bool is_primary_dead() const;

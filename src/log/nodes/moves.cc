@@ -10,7 +10,7 @@ using namespace std::chrono_literals;
 
 Task<void> NodeSet::Moves::act() {
   if (set_.duty_ != Duty::following && set_.duty_epoch_ != from_.epoch) co_await resign();
-  GODWIT_CO_CHECK(set_.check_not_displaced());
+  GODWIT_CO_CHECK(check_not_displaced(set_.members_));
   if (set_.has_primary() && set_.duty_ == Duty::following) {
     set_.duty_ = Duty::preparing;
     set_.duty_epoch_ = from_.epoch;
@@ -18,7 +18,7 @@ Task<void> NodeSet::Moves::act() {
   }
   const bool is_lost = set_.has_primary()
                            ? set_.local().is_down_for(set_.options_.failover.detection_window)
-                           : set_.lease_.is_primary_lost();
+                           : set_.local().has_seat && set_.lease_.is_primary_lost();
   if (is_lost) {
     GODWIT_CO_CHECK(check_automatic_failover());
     const MoveOptions automatic{.kind = MoveKind::failover, .automatic = true};
@@ -66,12 +66,16 @@ asio::awaitable<std::vector<Candidate>> NodeSet::Moves::ask_all(
     answers[store.name()] = candidate_of(store, log);
   };
   TaskGroup calls(set_.world_.executor());
+  Names order = set_.config_.stores;
   for (Peer* const store : set_.peers()) {
-    if (!store->options().is_read_replica) calls.spawn(call(*store));
+    // Without a shared coordinator, this node may have missed that a store has got its seat.
+    if (store->options().is_read_replica || (!store->has_seat && set_.roles_.is_shared())) continue;
+    if (store->is_leaving) order.push_back(store->name());
+    calls.spawn(call(*store));
   }
   co_await calls.join();
   std::vector<Candidate> stores;
-  for (const std::string& name : set_.stores_) {
+  for (const std::string& name : order) {
     if (answers.contains(name)) stores.push_back(answers.at(name));
   }
   co_return stores;
@@ -120,6 +124,13 @@ Task<void> NodeSet::Moves::take_up() {
   const bool is_early = set_.world_.mono_now() < set_.served_ + kStartPatience;
   if (is_early && !appointment.has_moved && (!plan || !plan->is_proven)) co_return Result<void>();
   GODWIT_CO_CHECK(plan);
+  // A store that has not promised this epoch may serve reads under the previous epoch's lease.
+  const auto may_be_leased = [&appointment](const Candidate& store) {
+    return !store.is_reached && has_name(appointment.named, store.name);
+  };
+  if (set_.policy().mode != Mode::async && std::ranges::any_of(stores, may_be_leased) &&
+      set_.world_.mono_now() < std::max(set_.roles_.since() + kReadLease, set_.leased_until_))
+    co_return Result<void>();
   if (plan->successor == own.name) co_return co_await begin(*plan);
   set_.world_.mark("an appointed primary passes its role to a more complete log");
   Move move{{.automatic = true, .is_temporary = true}, *plan};
@@ -132,7 +143,7 @@ Task<void> NodeSet::Moves::take_up() {
 /// Records the epoch, and then writes its first entry.
 Task<void> NodeSet::Moves::begin(const Succession& plan) {
   const Epoch epoch = *set_.candidacy_;
-  const Names& stores = set_.stores_;
+  const Names configured = set_.config_.stores;
   Names named = named_in(from_);
   if (set_.policy().has_members())
     std::erase_if(named,
@@ -142,9 +153,11 @@ Task<void> NodeSet::Moves::begin(const Succession& plan) {
     if (state.epoch != from_.epoch || state.log_epoch != from_.log_epoch ||
         named_in(state) != named_in(from_))
       return fail(Code::precondition_failed, "the group's state has changed meanwhile");
+    for (const std::string& store : state.log_epoch == 0 ? configured : Names{state.primary})
+      set_seat_in(state, store, /*has_seat=*/true);
     state.log_epoch = epoch.number;
     if (state.wanted == state.primary) state.wanted.clear();
-    set_named(state, stores, named);
+    set_named(state, named);
     return {};
   };
   const Context limited = context().with_timeout(set_.lease_.patience());
@@ -156,7 +169,7 @@ Task<void> NodeSet::Moves::begin(const Succession& plan) {
     const Roles::Edit edit = [&](GroupState& state) -> Result<void> {
       if (state.log_epoch != epoch.number || state.epoch != term) return fail(primary_has_moved());
       state.inherits_commits = false;
-      if (names) set_named(state, set.stores_, *names);
+      if (names) set_named(state, *names);
       return {};
     };
     const Context bounded = caller.with_timeout(set.lease_.patience());
@@ -165,9 +178,12 @@ Task<void> NodeSet::Moves::begin(const Succession& plan) {
   Succession first = plan;
   first.is_failover = from_.inherits_commits && from_.forced_epoch == from_.epoch;
   first.is_loss &= first.is_failover;
+  // The change may have brought the news that a member has lost its seat.
+  std::erase_if(first.members, [this](auto& name) { return !has_seat_in(set_.state(), name); });
   Naming naming{{}, amend, set_.options_.failover.max_lag};
-  std::ranges::copy_if(stores, std::back_inserter(naming.named),
-                       [&named](const std::string& store) { return has_name(named, store); });
+  for (const Peer* const store : set_.peers()) {
+    if (has_name(named, store->name())) naming.named.push_back(store->name());
+  }
   GODWIT_CO_CHECK(co_await set_.begin_epoch(context(), epoch, first, from_.epoch - 1, naming));
   // Until here, another attempt may rely on the appointment instead of a target's word.
   if (Result<void> amended =
@@ -208,12 +224,14 @@ Task<MoveReport> NodeSet::Moves::appoint(const Move& move) {
   const Roles::Edit edit = [&](GroupState& state) -> Result<void> {
     if (has_happened(state)) return {};
     const bool is_own = from_.primary == set_.local().name();
+    const bool is_failover = move.options.kind == MoveKind::failover;
+    // Until a failover is recorded, the leader may drop the successor, and commit without it.
     if (state.epoch != from_.epoch || state.log_epoch != from_.log_epoch ||
-        (!is_own && (state.lease != from_.lease || state.members != from_.members))) {
+        (!is_own && state.lease != from_.lease) ||
+        ((!is_own || is_failover) && state.members != from_.members)) {
       return fail(Error(Code::precondition_failed, "the group's state has changed meanwhile")
                       .with(Retry::later));
     }
-    const bool is_failover = move.options.kind == MoveKind::failover;
     Names named = named_in(state);
     if (move.keeps_name) named.push_back(state.primary);
     state.count_move(move.options, set_.world_.wall_now());
@@ -229,7 +247,7 @@ Task<MoveReport> NodeSet::Moves::appoint(const Move& move) {
     state.lease = 0;
     state.successor.clear();
     state.wanted = move.plan.wanted == to ? "" : move.plan.wanted;
-    set_named(state, set_.stores_, named);
+    set_named(state, named);
     const IncidentWatch::Move facts{move.options, step, report.exact};
     merge_incidents(state.incidents, {{set_.incidents_.describe(state.incidents, status, facts)}});
     return {};
@@ -243,6 +261,10 @@ Task<MoveReport> NodeSet::Moves::switch_over(const MoveOptions& options) {
   GODWIT_CO_TRY(const Peer* const target, co_await set_.prepare_switchover(context(), options));
   Move move{options, {target->name(), target->name(), from_.primary, /*is_proven=*/true}};
   if (options.dry_run) co_return report_of(move);
+  // The epoch must not end unless the coordinator is likely to record the successor.
+  const Context limited = context().with_timeout(set_.lease_.patience());
+  GODWIT_CO_CHECK(co_await set_.roles_.sync(limited));
+  GODWIT_CO_CHECK(co_await set_.ask_to_move(context(), target->name(), options));
   set_.is_moving_ = true;
   const Context blocked = context().with_timeout(options.patience);
   const Result<void> drained = co_await set_.drain_into(blocked, *target);
@@ -269,7 +291,7 @@ Result<void> NodeSet::Moves::check_automatic_failover() const {
   if (from_.log_epoch == 0) return fail(Code::unavailable, "the group has not had its first start");
   // A successor that fails before its epoch begins has only continued the same failover.
   if (from_.inherits_commits) return {};
-  return set_.check_failover_limits(from_.failovers.last, from_.failovers.that_day);
+  return check_failover_limits(set_.options_.failover, from_.failovers, set_.world_.wall_now());
 }
 
 Task<MoveReport> NodeSet::Moves::fail_over(const MoveOptions& options) {
@@ -292,8 +314,8 @@ Task<MoveReport> NodeSet::Moves::fail_over(const MoveOptions& options) {
   if (is_forced) plan = plan_failover(policy, stores, lost, is_forced, options.to);
   GODWIT_CO_CHECK(plan);
   // The primary may commit until the move, and may have dropped a target at its own coordinator.
-  const bool is_unsure = is_forced || policy.mode == Mode::async || !set_.roles_.is_shared();
-  plan->is_proven &= !(policy.may_commit_alone() && is_unsure);
+  const bool is_unsure = policy.mode == Mode::async || !set_.roles_.is_shared();
+  plan->is_proven &= !is_forced && !(policy.may_commit_alone() && is_unsure);
   const Move move{options, *plan, is_forced};
   if (options.dry_run) co_return report_of(move);
   if (!set_.has_primary()) {
@@ -307,6 +329,7 @@ Task<MoveReport> NodeSet::Moves::fail_over(const MoveOptions& options) {
                          .with(is_lasting ? Retry::never : Retry::later));
     }
   }
+  GODWIT_CO_CHECK(co_await set_.ask_to_move(context(), plan->successor, options));
   co_return co_await appoint(move);
 }
 
@@ -337,6 +360,7 @@ Task<void> NodeSet::Moves::consider_offer() {
     set_.world_.mark("a primary that cannot commit steps down");
     const Move move{{.kind = MoveKind::failover, .automatic = true},
                     {from_.successor, from_.successor, from_.primary, /*is_proven=*/true}};
+    GODWIT_CO_CHECK(co_await set_.ask_to_move(context(), from_.successor, move.options));
     GODWIT_CO_CHECK(co_await appoint(move));
     co_return Result<void>();
   }
@@ -350,28 +374,14 @@ Task<void> NodeSet::Moves::consider_offer() {
 
 /// Switches over to the wanted store, or fails back to the configured primary.
 Task<void> NodeSet::Moves::return_role() {
-  const FailoverConfig& failover = set_.options_.failover;
-  const std::string& home = set_.stores_.front();
-  const bool fails_back = from_.wanted.empty() && failover.failback == Failback::automatic &&
-                          from_.member(home).is_displaced && !from_.failover_is_paused;
-  const std::string& to = fails_back ? home : from_.wanted;
-  const bool is_ready = std::ranges::any_of(set_.leader_->feeds(), [&to](const Feed& feed) {
-    return feed.target().name() == to && feed.is_in_sync() && !feed.is_filling();
-  });
+  const std::string to = set_.due_switchover(from_, from_.wanted);
   const auto node = std::ranges::find(set_.others_, to, &RemoteNode::name);
-  MonoTime& due = set_.failback_due_;
-  const MonoTime now = set_.world_.mono_now();
-  if (!is_ready || node->contact().heartbeat.is_stopping) {
-    due = kNoDeadline;
-    co_return Result<void>();
-  }
-  if (due == kNoDeadline) due = now + (fails_back ? from_.failbacks.wait(failover.cooldown) : 0s);
-  if (now < due) co_return Result<void>();
+  if (to.empty() || node->contact().heartbeat.is_stopping) co_return Result<void>();
   const MoveOptions options{
-      .to = to, .automatic = true, .is_temporary = !fails_back, .patience = 4s};
+      .to = to, .automatic = true, .is_temporary = !from_.wanted.empty(), .patience = 4s};
   const Result<MoveReport> moved = co_await switch_over(options);
   set_.failures_.report({"switch over", to}, moved);
-  due = moved ? kNoDeadline : set_.world_.mono_now() + 1min;
+  set_.switchover_due_ = moved ? kNoDeadline : set_.world_.mono_now() + 1min;
   co_return Result<void>();
 }
 

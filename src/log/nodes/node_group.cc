@@ -8,6 +8,11 @@ Result<T> flatten(Result<Result<T>> answer) {
   return answer ? *std::move(answer) : fail(std::move(answer).error());
 }
 
+bool may_be_local(const std::string& key, const ReadOptions& options) {
+  return options.may_be_local && options.preference != ReadPreference::primary &&
+         catalog::kind_of(key).is_user_data;
+}
+
 Result<WriteCall> call_for(const std::string& key, const replica::Operation& operation,
                            const WriteParams& options) {
   WriteCall call{key, options};
@@ -67,6 +72,40 @@ Task<Receipt> NodeGroup::apply(const Context& context, const std::string& key,
   co_return receipt;
 }
 
+bool NodeGroup::has_local_store(group::RequestKind kind) const {
+  const LocalReads& reads = stores_.local_reads();
+  return !stores_.has_primary() &&
+         (reads.is_recent() || (kind == group::RequestKind::download && reads.is_leased()));
+}
+
+/// Runs `read` at this node's target, or returns nothing if the read needs the primary.
+template <class T>
+asio::awaitable<std::optional<Result<T>>> NodeGroup::read_locally(
+    const Context& context, const std::string& key, const ReadOptions& options,
+    std::function<Task<T>(const Context&, const ReadOptions&)> read) {
+  const LocalReads& reads = stores_.local_reads();
+  const auto is_current = [&] {
+    return reads.is_leased() && !may_change(stores_.replica().journal(), key);
+  };
+  if (stores_.has_primary() || !(is_current() || reads.is_recent())) co_return std::nullopt;
+  const Position flushed = stores_.local().follower().last_flushed();
+  const bool is_leased = is_current();
+  const ReadOptions own = [&] {
+    ReadOptions named = options;
+    named.from = stores_.local().name();
+    return named;
+  }();
+  Result<T> result =
+      co_await promptly<T>(context, [&](const Context& brief) { return read(brief, own); });
+  const bool is_final = result || result.error().code() == Code::not_found;
+  // The start of another epoch applies entries that were never committed.
+  if (!is_final || stores_.local().follower().last_flushed() != flushed) co_return std::nullopt;
+  context.world().mark(is_leased ? "a target reads under its lease"
+                                 : "a target reads within max_staleness");
+  if (result) result->version.region = stores_.peers().front()->options().replica.region;
+  co_return result;
+}
+
 bool NodeGroup::prefers_own_store(const ReadOptions& options) const {
   const Member& own = stores_.local();
   return options.preference.value_or(own_.options().read_preference) != ReadPreference::primary &&
@@ -83,11 +122,17 @@ Task<group::ReadResult> NodeGroup::get(const Context& context, const std::string
   if (RemoteNode* const node = node_named_by(options))
     co_return flatten(co_await node->get(context, {key, options}));
   if (!options.from.empty()) co_return co_await own_.get(context, key, options);
+  if (may_be_local(key, options)) {
+    const auto read = [&](auto& brief, auto& own) { return own_.get(brief, key, own); };
+    if (auto local = co_await read_locally<group::ReadResult>(context, key, options, read))
+      co_return *std::move(local);
+  }
   ReadCall call{key, options};
   if (prefers_own_store(options)) {
     GODWIT_CO_TRY(const Head latest, co_await head(context, key, options));
     call.options.from = stores_.local().name();
-    Result<group::ReadResult> own = co_await own_.get(context, key, call.options);
+    Result<group::ReadResult> own = co_await promptly<group::ReadResult>(
+        context, [&](const Context& brief) { return own_.get(brief, key, call.options); });
     if (own && own->version.time == latest.version.time &&
         own->object.info.etag == latest.info.etag) {
       own->version = latest.version;
@@ -109,41 +154,58 @@ Task<Head> NodeGroup::head(const Context& context, const std::string& key,
   };
   if (RemoteNode* const node = node_named_by(options)) co_return flatten(co_await there(*node));
   if (!options.from.empty()) co_return co_await own_.head(context, key, options);
+  if (may_be_local(key, options)) {
+    const auto read = [&](auto& brief, auto& own) { return own_.head(brief, key, own); };
+    if (auto local = co_await read_locally<Head>(context, key, options, read))
+      co_return *std::move(local);
+  }
   co_return co_await route<Head>(context, [&] { return own_.head(context, key, options); }, there);
 }
 
 class NodeGroup::Pages final : public Listing {
  public:
-  Pages(NodeGroup& group, ListCall rest) : group_(group), rest_(std::move(rest)) {}
+  Pages(NodeGroup& group, ListCall rest, bool may_be_local)
+      : group_(group), rest_(std::move(rest)), may_be_local_(may_be_local) {}
 
   Task<std::vector<ListEntry>> next(const Context& context) override {
-    GODWIT_CO_TRY(ListPage page, co_await group_.route<ListPage>(
-                                     context, [&] { return group_.list_here(context, rest_); },
-                                     [&](RemoteNode& node) {
-                                       return node.query<ListPage>(context, "list", rest_);
-                                     }));
+    GODWIT_CO_TRY(ListPage page, co_await read_page(context));
     if (!page.entries.empty()) rest_.start_after = page.entries.back().key;
     co_return std::move(page.entries);
   }
 
  private:
+  Task<ListPage> read_page(const Context& context) {
+    if (may_be_local_ && group_.has_local_store(group::RequestKind::read)) {
+      const Follower& follower = group_.stores_.local().follower();
+      const Position flushed = follower.last_flushed();
+      Result<ListPage> page = co_await group_.list_here(context, rest_, Freshness::applied);
+      if (page && follower.last_flushed() == flushed) co_return page;
+    }
+    co_return co_await group_.route<ListPage>(
+        context, [&] { return group_.list_here(context, rest_); },
+        [&](RemoteNode& node) { return node.query<ListPage>(context, "list", rest_); });
+  }
+
   NodeGroup& group_;
   ListCall rest_;
+  const bool may_be_local_;
 };
 
-std::unique_ptr<Listing> NodeGroup::list(const ListOptions& range, const ReadOptions& /*options*/) {
+std::unique_ptr<Listing> NodeGroup::list(const ListOptions& range, const ReadOptions& options) {
   // No folder is a part of the log, and no key sorts before itself.
   const bool is_empty = range.depth == Depth::directories;
   return std::make_unique<Pages>(
       *this,
       ListCall{is_empty ? std::string(catalog::kInternalKeys) : range.prefix, range.start_after,
-               range.end_before, range.depth == Depth::level, range.page_size});
+               range.end_before, range.depth == Depth::level, range.page_size},
+      may_be_local(range.prefix, options));
 }
 
-Task<ListPage> NodeGroup::list_here(const Context& context, const ListCall& call) {
+Task<ListPage> NodeGroup::list_here(const Context& context, const ListCall& call,
+                                    Freshness freshness) {
   const ListOptions range{call.prefix, call.start_after, call.end_before,
                           call.is_level ? Depth::level : Depth::all, call.page_size};
-  const std::unique_ptr<Listing> listing = own_.list(range, {});
+  const std::unique_ptr<Listing> listing = list_rows(stores_, range, freshness);
   GODWIT_CO_TRY(std::vector<ListEntry> entries, co_await listing->next(context));
   co_return ListPage{std::move(entries)};
 }

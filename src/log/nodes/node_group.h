@@ -1,12 +1,14 @@
 #pragma once
 
+#include "log/group/listings.h"
 #include "log/group/primary_group.h"
 #include "log/nodes/node_set.h"
 
 namespace godwit::log {
 
 /// Takes each client's call to the primary, whichever node has it, and repeats a call without an
-/// effect after a move. Thread safety: engine executor only; calls may run concurrently.
+/// effect after a move. Only LocalReads lets a read stay at a target. Thread safety: engine
+/// executor only; calls may run concurrently.
 class NodeGroup final : public group::GroupInterface, public group::RequestChannel {
  public:
   /// `own` is built on `stores`, and must outlive this object.
@@ -33,15 +35,15 @@ class NodeGroup final : public group::GroupInterface, public group::RequestChann
   Task<void> close() override { return own_.close(); }
 
   bool should_forward(group::RequestKind kind) const override;
-  /// Every row comes from the primary.
-  bool has_local_store(group::RequestKind /*kind*/) const override { return false; }
+  bool has_local_store(group::RequestKind kind) const override;
   Task<void> forward(const Context& context, const group::WholeRequest& request) override;
   void set_handler(Handler handler) override { handler_ = std::move(handler); }
   [[nodiscard]] const Handler& handler() const { return handler_; }
 
   [[nodiscard]] PrimaryGroup& own() const { return own_; }
   /// Returns the first page of a listing at this node. Errors: those of a listing.
-  [[nodiscard]] Task<ListPage> list_here(const Context& context, const ListCall& call);
+  [[nodiscard]] Task<ListPage> list_here(const Context& context, const ListCall& call,
+                                         Freshness freshness = Freshness::latest);
 
  private:
   class Pages;
@@ -50,6 +52,10 @@ class NodeGroup final : public group::GroupInterface, public group::RequestChann
   [[nodiscard]] Task<T> route(const Context& context, std::function<Task<T>()> here,
                               std::function<RemoteNode::Answer<T>(RemoteNode&)> there,
                               std::function<bool(const Error&)> may_repeat = {});
+  template <class T>
+  [[nodiscard]] asio::awaitable<std::optional<Result<T>>> read_locally(
+      const Context& context, const std::string& key, const ReadOptions& options,
+      std::function<Task<T>(const Context&, const ReadOptions&)> read);
   [[nodiscard]] bool prefers_own_store(const ReadOptions& options) const;
   [[nodiscard]] RemoteNode* node_named_by(const ReadOptions& options) const;
 

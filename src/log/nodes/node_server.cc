@@ -103,10 +103,11 @@ class NodeServer::Call {
     GODWIT_TRY(auto request, (codec::decode_arguments<std::tuple<Sender, Arguments>>(text)));
     sender_ = std::move(std::get<0>(request));
     const auto caller = std::ranges::find(stores_.others(), sender_.store, &RemoteNode::name);
-    if (caller == stores_.others().end()) {
+    if (caller == stores_.others().end() || caller->contact().is_omitted) {
       // A node that the config omits could promote itself, or accept writes that nobody copies.
-      return fail(Error(Code::invalid_argument,
+      return fail(Error(Code::unavailable,
                         fmt::format("the remote node's config does not list '{}'", sender_.store))
+                      .with(Outcome::not_applied)
                       .with_hint("add the store to the config on all nodes"));
     }
     caller_ = &*caller;
@@ -167,6 +168,7 @@ class NodeServer::Call {
     GODWIT_CO_CHECK(caller_->hear(sender_, std::move(theirs), /*is_request=*/true));
     own = stores_.heartbeat();
     own.follows = stores_.lease().primary() == caller_ && stores_.lease().follows();
+    own.reads = stores_.grant_reads(*caller_);
     co_return Result<void>();
   }
 

@@ -3,7 +3,6 @@
 #include <fmt/core.h>
 
 #include "base/version.h"
-#include "log/group/status.h"
 #include "log/nodes/moves.h"
 
 namespace godwit::log {
@@ -13,18 +12,20 @@ using namespace std::chrono_literals;
 NodeSet::NodeSet(World& world, const Setup& own, Cluster cluster, const ReplicaSetOptions& options,
                  FailureLog& failures)
     : ReplicaSet(world, {&own, 1}, options, failures),
-      stores_(std::move(cluster.stores)),
-      settings_(std::move(cluster.settings)),
+      config_(std::move(cluster.config)),
+      transports_(cluster.transports),
       process_(world.random()),
       roles_(world, cluster.coordinator,
-             {own.options.replica.group, stores_.front(), stores_, cluster.is_shared,
+             {own.options.replica.group, config_.stores.front(), cluster.is_shared,
               std::bind_front(&NodeSet::on_state, this)}),
       lease_(world, {roles_, others_, local().name(), [this] { changed_.notify_all(); }}, policy(),
              options.failover),
+      reads_(world, local(), options.max_staleness),
       served_(world.mono_now()) {
-  for (NodeAddress& address : cluster.others) {
-    others_.emplace_back(world, *this, cluster.transports, std::move(address),
-                         options.failover.check_timeout, lease_period(options.failover));
+  home_ = config_.stores.front();
+  for (const NodeAddress& address : config_.others) {
+    others_.emplace_back(world, *this, transports_, address, options.failover.check_timeout,
+                         lease_period(options.failover));
   }
 }
 
@@ -42,9 +43,78 @@ std::vector<Peer*> NodeSet::peers() {
   std::vector<Peer*> all{local_};
   for (RemoteNode& other : others_) all.push_back(&other);
   std::ranges::sort(all, {}, [this](const Peer* store) {
-    return std::pair(store->name() != state().primary, std::ranges::find(stores_, store->name()));
+    return std::tuple(store->name() != state().primary,
+                      std::ranges::find(config_.stores, store->name()), store->name());
   });
   return all;
+}
+
+// Changes of the stores.
+
+Result<void> NodeSet::reconfigure(Cluster::Config config) {
+  if (state().epoch > 0 && !has_name(config.stores, state().primary)) {
+    return fail(Error(Code::precondition_failed,
+                      fmt::format("the config omits '{}', which is the primary", state().primary))
+                    .with_hint("switch over before you remove a primary"));
+  }
+  config_ = std::move(config);
+  update_nodes();
+  return {};
+}
+
+void NodeSet::set_token(const std::string& token) {
+  for (NodeAddress& address : config_.others) address.node.token = token;
+  for (RemoteNode& other : others_) other.set_token(token);
+}
+
+/// Makes `others_` match the config and the state. A store that has a seat, and that the config
+/// omits, gets an unreachable stand-in, so that no rule can overlook that store.
+void NodeSet::update_nodes() {
+  const auto has_seat = [this](const std::string& store) {
+    return state().log_epoch == 0 ? has_name(config_.stores, store) || store == state().primary
+                                  : has_seat_in(state(), store);
+  };
+  std::vector<RemoteNode*> ended;
+  std::vector<RemoteNode*> begun;
+  for (auto next = others_.begin(); next != others_.end();) {
+    const auto node = next++;
+    const bool is_listed = has_name(config_.stores, node->name());
+    if (is_listed ? !node->contact().is_omitted : has_seat(node->name())) continue;
+    ended.push_back(&*node);
+    former_others_.splice(former_others_.end(), others_, node);
+  }
+  const auto add = [&](const NodeAddress& address) {
+    const std::string& name = address.store.replica.store;
+    if (name == local().name() || std::ranges::count(others_, name, &RemoteNode::name) > 0) return;
+    begun.push_back(&others_.emplace_back(world_, *this, transports_, address,
+                                          options_.failover.check_timeout,
+                                          lease_period(options_.failover)));
+  };
+  std::ranges::for_each(config_.others, add);
+  Names listed{state().primary};
+  for (const MemberState& member : state().members) listed.push_back(member.name);
+  for (const std::string& name : listed) {
+    if (has_seat(name)) add({.store = {{.group = local().options().replica.group, .store = name}}});
+  }
+  for (Peer* const store : peers()) {
+    store->has_seat = has_seat(store->name());
+    store->is_leaving = !has_name(config_.stores, store->name());
+  }
+  update_targets();
+  for (RemoteNode* const node : ended) node->disconnect();
+  for (RemoteNode* const node : begun) loops_.spawn(node->run(background()));
+}
+
+Task<void> NodeSet::set_seat(const Context& context, const std::string& store, bool has_seat) {
+  const std::uint64_t epoch = leader_ ? leader_->last_visible().epoch.number : 0;
+  const Roles::Edit edit = [&](GroupState& state) -> Result<void> {
+    if (state.log_epoch != epoch || state.epoch != duty_epoch_) return fail(primary_has_moved());
+    set_seat_in(state, store, has_seat);
+    if (!has_seat && state.wanted == store) state.wanted.clear();
+    return {};
+  };
+  const Context limited = context.with_timeout(lease_.patience());
+  co_return co_await roles_.change(limited, edit);
 }
 
 // News.
@@ -73,7 +143,12 @@ void NodeSet::on_message(RemoteNode& node, bool is_heartbeat) {
 
 void NodeSet::on_state(const GroupState& before) {
   local().set_paused(state().member(local().name()).is_paused && !has_primary());
-  if (leader_) leader_->update();
+  const auto log_change = [&](const std::string& store) {
+    if (before.log_epoch > 0 && has_seat_in(before, store) != has_seat_in(state(), store))
+      log_seat(failures_, store, has_seat_in(state(), store));
+  };
+  for (const Peer* const store : peers()) log_change(store->name());
+  update_nodes();
   for (RemoteNode& other : others_) other.hurry();
   lease_.wake();
   changed_.notify_all();
@@ -100,17 +175,28 @@ Heartbeat NodeSet::heartbeat() {
   Heartbeat own{.report = local().report(),
                 .finds_primary_dead = lease_.finds_primary_dead(),
                 .is_stopping = is_stopping_,
-                .settings = settings_,
+                .settings = config_.settings,
                 .release = std::string(kVersion),
                 .secret_ids = secret_ids};
   // The configured primary matters only to a node that begins the first epoch.
   if (state().epoch > 1) own.settings.erase("primary");
+  own.report.reads_locally = !has_primary() && (reads_.is_leased() || reads_.is_recent());
   if (const Error* const fault = local().fault()) own.fault = *fault;
   if (!has_primary()) return own;
   own.replication = replication();
   if (obstacle_ && own.fault) own.failover_hold = obstacle_->message();
   if (Result<void> ready = check_ready(Purpose::read); !ready) own.unserved = ready.error();
   return own;
+}
+
+std::optional<ReadGrant> NodeSet::grant_reads(const RemoteNode& node) {
+  const MonoTime now = world_.mono_now();
+  if (!leader_ || !leader_->has_committed() || !check_ready(Purpose::read) ||
+      !lease_.is_confirmed(now) || node.contact().is_omitted)
+    return std::nullopt;
+  const ReadGrant grant{leader_->last_visible(), leader_->roster().grant_lease(node)};
+  if (grant.has_lease) leased_until_ = now + kReadLease;
+  return grant;
 }
 
 asio::awaitable<void> NodeSet::supervise(Context context) {
@@ -137,16 +223,12 @@ asio::awaitable<void> NodeSet::supervise(Context context) {
 
 asio::awaitable<void> NodeSet::record_incidents(Context context) {
   while (co_await context.sleep(until_next(world_, 1s))) {
-    if (state().epoch == 0 || !count_set_aside) continue;
+    if (state().epoch == 0) continue;
     const RemoteNode* const primary = lease_.primary();
-    IncidentWatch::Facts facts{
+    const IncidentWatch::Facts facts{
         .is_leading = leader_ && has_primary() && lease_.check_serving(),
-        .has_commits =
-            leader_ && leader_->record().last_unproven() < state().epoch * kEpochsPerPrimary,
         .primary_restarts = primary != nullptr ? primary->contact().restarts : 0};
-    for (const auto& [epoch, count] : count_set_aside())
-      facts.set_aside[static_cast<std::uint32_t>(epoch / kEpochsPerPrimary)] += count;
-    roles_.learn_incidents(incidents_.observe(state().incidents, status_of(world_, *this), facts));
+    roles_.learn_incidents(observe_incidents(state().incidents, facts));
   }
 }
 
@@ -161,17 +243,13 @@ std::optional<Replication> NodeSet::replication() const {
 
 void NodeSet::add_roles(GroupStatus& status) const {
   status.epoch = state().epoch;
-  if (state().failovers.last != WallTime()) status.last_failover = state().failovers.last;
-  status.failover_is_paused = state().failover_is_paused;
-  status.incidents = incidents_.with_unrecorded(state().incidents);
+  describe_state(state(), status);
   if (lease_.coordinator_error() && roles_.is_shared())
     status.coordinator_error = lease_.coordinator_error()->to_string();
-  if (options_.failover.failback == Failback::automatic &&
-      state().member(stores_.front()).is_displaced)
-    status.failback = {state().failbacks.wait(options_.failover.cooldown)};
   for (TargetStatus& target : status.targets) {
     if (!target.is_known && state().member(target.name).is_in_sync())
       target.standing = Standing::in_sync;
+    if (!target.is_remote) target.reads_locally = reads_.is_leased() || reads_.is_recent();
   }
   std::optional<Error> unserved;
   if (const RemoteNode* const primary = lease_.primary()) {
@@ -259,7 +337,9 @@ Task<RemoteNode*> NodeSet::locate(const Context& context) {
     if (state().epoch > 0 && primary != nullptr && primary->is_responsive()) co_return primary;
     Result<void> waited;
     const Error* const fault = primary != nullptr ? primary->fault() : nullptr;
-    if (is_worth_waiting() && (fault == nullptr || fault->code() != Code::invalid_argument)) {
+    const bool is_misconfigured = fault != nullptr && (fault->code() == Code::invalid_argument ||
+                                                       primary->contact().is_omitted);
+    if (is_worth_waiting() && !is_misconfigured) {
       waited = co_await changed_.wait(context, world_.mono_now() + kHeartbeatInterval);
     } else if (fault == nullptr) {
       waited = fail(Code::unavailable, "no node knows yet which store is the primary");
@@ -285,7 +365,7 @@ Task<void> NodeSet::await_following(const Context& context, const Peer& primary)
 // Operators.
 
 Task<MoveReport> NodeSet::move_primary(const Context& context, const MoveOptions& options) {
-  if (!options.to.empty() && !has_name(stores_, options.to))
+  if (!options.to.empty() && !has_name(config_.stores, options.to))
     co_return fail(Code::not_found, fmt::format("the group has no store '{}'", options.to));
   const bool is_failover = options.kind == MoveKind::failover;
   RemoteNode* primary = lease_.primary();
@@ -321,7 +401,7 @@ Task<void> NodeSet::pause_failover(const Context& context, bool is_paused) {
 
 Task<void> NodeSet::pause_target(const Context& context, const std::string& name, bool is_paused) {
   const Roles::Edit edit = [&](GroupState& state) -> Result<void> {
-    if (!has_name(stores_, name) || name == state.primary)
+    if (!has_name(config_.stores, name) || name == state.primary)
       return fail(Code::not_found, fmt::format("the group has no target '{}'", name));
     state.epoch = std::max(state.epoch, 1U);
     state.edit(name).is_paused = is_paused;
@@ -342,8 +422,8 @@ asio::awaitable<void> NodeSet::hand_over(const Context& context) {
   if (!turn || !leader_) co_return;
   const auto successor = std::ranges::find_if(leader_->feeds(), [this](const Feed& feed) {
     const auto node = std::ranges::find(others_, feed.target().name(), &RemoteNode::name);
-    return feed.is_in_sync() && !feed.is_filling() && !node->options().is_read_replica &&
-           node->is_responsive() && !node->contact().heartbeat.is_stopping;
+    return can_lead(feed) && node != others_.end() && node->is_responsive() &&
+           !node->contact().heartbeat.is_stopping;
   });
   if (successor == leader_->feeds().end()) co_return;
   const MoveOptions options{.to = successor->target().name(), .is_temporary = true};
@@ -361,7 +441,7 @@ asio::awaitable<void> NodeSet::stop_serving(const Context& context) {
   if (!leader || !has_primary()) co_return;
   const Context limited = context.with_timeout(2 * lease_.patience());
   failures_.report({"record the targets that lag", ""},
-                   co_await leader->name_only_complete_targets(limited));
+                   co_await leader->roster().name_only_complete_targets(limited));
 }
 
 }  // namespace godwit::log

@@ -1,24 +1,23 @@
 #pragma once
 
-#include "coordination/incident_watch.h"
 #include "log/nodes/lease.h"
 #include "log/primary/replica_set.h"
 
 // The stores of a group with one store per node. README.md describes how the primary changes.
 namespace godwit::log {
 
-/// The epochs of the primary that GroupState::epoch counts have numbers from that count times this
-/// factor on. Logs thereby keep their order even if no coordinator has seen all epochs.
-inline constexpr std::uint64_t kEpochsPerPrimary = 1'000'000;
-
 /// The other nodes of a group. All references must outlive the set.
 struct Cluster {
-  std::vector<NodeAddress> others;
-  Names stores;  ///< the configured primary, and then the targets by priority
+  /// The part that a reload can change.
+  struct Config {
+    std::vector<NodeAddress> others;
+    Names stores;  ///< the configured primary, and then the targets by priority
+    std::map<std::string, std::string> settings = {};  ///< see Heartbeat
+  };
+  Config config;
   Coordinator& coordinator;
   bool is_shared = false;  ///< false: `coordinator` is local to this node
   Transports transports;
-  std::map<std::string, std::string> settings = {};  ///< see Heartbeat
 };
 
 /// Thread safety: engine executor only; calls may run concurrently.
@@ -44,6 +43,15 @@ class NodeSet final : public ReplicaSet, public ThisNode {
   Sender introduce() override;
   Heartbeat heartbeat() override;
   void on_message(RemoteNode& node, bool is_heartbeat) override;
+  void on_grant(MonoTime asked, const ReadGrant& grant) override { reads_.add(asked, grant); }
+
+  /// Connects to the new nodes of `config`. An omitted node stays until it has lost its seat.
+  /// Errors: precondition_failed if `config` omits the primary.
+  [[nodiscard]] Result<void> reconfigure(Cluster::Config config);
+  void set_token(const std::string& token);
+  /// Returns this node's part of the reply to a heartbeat of `node`, if it serves as the primary.
+  [[nodiscard]] std::optional<ReadGrant> grant_reads(const RemoteNode& node);
+  [[nodiscard]] const LocalReads& local_reads() const { return reads_; }
 
   [[nodiscard]] std::list<RemoteNode>& others() { return others_; }
   [[nodiscard]] const Lease& lease() const { return lease_; }
@@ -61,8 +69,6 @@ class NodeSet final : public ReplicaSet, public ThisNode {
 
   /// For Heartbeat::secret_ids.
   std::vector<std::string> secret_ids;
-  /// Returns IncidentWatch::Facts::set_aside, but by the epochs of the log.
-  std::function<std::map<std::uint64_t, std::uint64_t>()> count_set_aside;
 
  private:
   class Moves;
@@ -81,17 +87,21 @@ class NodeSet final : public ReplicaSet, public ThisNode {
   [[nodiscard]] Task<void> await_ready(const Context& context, Purpose purpose);
   [[nodiscard]] bool is_worth_waiting() const;
   void on_state(const GroupState& before);
+  void update_nodes();
+  Task<void> set_seat(const Context& context, const std::string& store, bool has_seat) override;
   [[nodiscard]] asio::awaitable<void> supervise(Context context);
   [[nodiscard]] asio::awaitable<void> record_incidents(Context context);
 
-  const Names stores_;
-  const std::map<std::string, std::string> settings_;
+  Cluster::Config config_;
+  const Transports transports_;
   const std::uint64_t process_;
   std::uint64_t messages_ = 0;
   Roles roles_;
-  std::list<RemoteNode> others_;
+  std::list<RemoteNode> others_;         ///< are in the config, or have a seat
+  std::list<RemoteNode> former_others_;  ///< may still be in use by a call
   Lease lease_;
-  IncidentWatch incidents_;
+  LocalReads reads_;
+  MonoTime leased_until_{};  ///< the end of the last read lease that this node has granted
 
   Duty duty_ = Duty::following;
   std::uint32_t duty_epoch_ = 0;  ///< of the state in which `duty_` began
@@ -99,7 +109,6 @@ class NodeSet final : public ReplicaSet, public ThisNode {
   const Leader* handed_over_ = nullptr;  ///< has ended without leaving a write behind
   MonoTime served_;                      ///< when the primary was last known to serve
   MonoTime next_offer_{};
-  MonoTime failback_due_ = kNoDeadline;
   bool is_stopping_ = false;
   bool has_stopped_ = false;
 };

@@ -40,6 +40,13 @@ Upload upload_of(const transfer::PrefetchedBody& bytes) {
   return upload;
 }
 
+/// Replaces the cancellation of a call whose node has become unreachable.
+Error explain(const Peer& node, const Context& context, Error error) {
+  if (error.code() != Code::cancelled || !context.check()) return error;
+  return Error(Code::unavailable, fmt::format("the node of '{}' is unreachable", node.name()))
+      .with(error.outcome());
+}
+
 /// Returns the first setting that differs. A node omits a setting that no longer matters.
 std::optional<Error> find_mismatch(const Heartbeat& own, const Heartbeat& other) {
   for (const auto& [key, value] : own.settings) {
@@ -94,7 +101,18 @@ RemoteNode::RemoteNode(World& world, ThisNode& self, const Transports& transport
       urgent_(transports.prompt, address.node, address.path, http::Lane::second),
       bodies_(transports.patient, address.node, address.path, http::Lane::second),
       forwarding_(transports.patient, address.node, address.path),
-      permits_(world) {}
+      permits_(world) {
+  if (address.path.empty()) disconnect();
+}
+
+void RemoteNode::disconnect() {
+  silence_ = Error(Code::unavailable, fmt::format("this node's config omits '{}'", name()))
+                 .with(Outcome::not_applied)
+                 .with_hint("add the store; switch over before you remove a primary");
+  contact_.is_omitted = true;
+  connection_.cancel();
+  presence_.cancel();
+}
 
 void RemoteNode::set_token(const std::string& token) {
   for (http::RpcClient* const client : {&heartbeats_, &entries_, &urgent_, &bodies_, &forwarding_})
@@ -103,7 +121,9 @@ void RemoteNode::set_token(const std::string& token) {
 
 // Heartbeats.
 
-asio::awaitable<void> RemoteNode::run(Context context) {
+asio::awaitable<void> RemoteNode::run(Context until_closed) {
+  const CancelScope while_connected(until_closed, connection_.token());
+  const Context& context = while_connected.context();
   // A reply to an entry usually reports the progress within this time.
   constexpr Duration kProgressDelay = 20ms;
   const auto lacks_news = [this] {
@@ -143,7 +163,7 @@ asio::awaitable<void> RemoteNode::exchange(Context context) {
   own.wants_check = std::exchange(wants_check_, false);
   const Context limited = context.with_timeout(heartbeat_timeout_);
   auto reply = co_await call<Heartbeat>(limited, heartbeats_, "heartbeat", std::move(own));
-  if (!context.check()) co_return;
+  if (!context.check() || contact_.is_omitted) co_return;
   const MonoTime now = world_.mono_now();
   const bool is_refused = !reply && reply.error().reason() == Reason::connection_refused;
   contact_.refusals = is_refused ? contact_.refusals + 1 : 0;
@@ -164,7 +184,10 @@ asio::awaitable<void> RemoteNode::exchange(Context context) {
   const bool follows = reply->value.follows;
   contact_.vouches_until = follows ? sent + less_drift(kSilenceUntilDead) : MonoTime();
   contact_.follows_until = follows ? sent + less_drift(lease_period_) : MonoTime();
-  std::ignore = hear(reply->sender, std::move(reply->value), /*is_request=*/false);  // See `fault`.
+  const std::optional<ReadGrant> reads = reply->value.reads;
+  // After an error, `fault` has the reason.
+  if (hear(reply->sender, std::move(reply->value), /*is_request=*/false) && reads)
+    self_.on_grant(sent, *reads);
 }
 
 Sender RemoteNode::introduce() {
@@ -185,10 +208,9 @@ Result<void> RemoteNode::hear(const Sender& sender) {
     contact_.state_digest = sender.state_digest;
     GODWIT_CHECK(permits_.record_clock(name(), pack(sender.clock.process, sender.clock.time)));
   }
-  const Result<void> learned =
-      sender.state && !mismatch_ ? self_.roles().learn(*sender.state) : Result<void>();
+  if (sender.state && !mismatch_) self_.roles().learn(*sender.state);
   self_.on_message(*this, /*is_heartbeat=*/false);
-  return learned;
+  return {};
 }
 
 Result<void> RemoteNode::hear(const Sender& sender, Heartbeat heartbeat, bool is_request) {
@@ -224,23 +246,16 @@ StoreReport RemoteNode::report() const {
 
 // Calls.
 
-/// Makes the primary respond before the deadline of `context`.
-Duration RemoteNode::timeout_for(const Context& context) const {
+Duration forwarded_timeout(const Context& context) {
   if (context.deadline() == kNoDeadline) return {};
-  const Duration remaining = context.deadline() - world_.mono_now();
+  const Duration remaining = context.deadline() - context.world().mono_now();
   return std::max(remaining - std::min<Duration>(remaining / 4, 500ms), Duration(1));
-}
-
-/// Replaces the cancellation of a call whose node has become unreachable.
-Error RemoteNode::explain(const Context& context, Error error) const {
-  if (error.code() != Code::cancelled || !context.check()) return error;
-  return Error(Code::unavailable, fmt::format("the node of '{}' is unreachable", name()))
-      .with(error.outcome());
 }
 
 Task<std::string> RemoteNode::send(const Context& context, const http::RpcClient& client,
                                    const std::string& name, const std::string& request,
                                    transfer::PrefetchedBody* bytes) {
+  if (contact_.is_omitted) co_return fail(*silence_);
   if (bytes != nullptr && bytes->rest.uploaded != nullptr) bytes = nullptr;
   const std::string frame = codec::Frame{.payload = request}.bytes();
   MemoryBody nothing("");
@@ -253,7 +268,7 @@ Task<std::string> RemoteNode::send(const Context& context, const http::RpcClient
                                   &client == &heartbeats_ ? CancelToken() : presence_.token());
   Result<std::string> reply = co_await client.send(
       while_present.context(), name, "", body, size ? frame.size() + *size : http::kUnknownSize);
-  if (!reply) co_return fail(explain(context, std::move(reply).error()));
+  if (!reply) co_return fail(explain(*this, context, std::move(reply).error()));
   heard_ = world_.mono_now();
   co_return reply;
 }
@@ -276,12 +291,13 @@ template <class T, class Arguments>
 RemoteNode::Answer<std::pair<T, std::unique_ptr<Body>>> RemoteNode::download(
     const Context& context, const http::RpcClient& client, std::string name, Arguments arguments) {
   using Opened = Result<std::pair<T, std::unique_ptr<Body>>>;
+  if (contact_.is_omitted) co_return fail(*silence_);
   const std::string request =
       codec::Frame{.payload = codec::encode(introduce(), arguments)}.bytes();
   auto scope = std::make_unique<CancelScope>(context, presence_.token());
   Result<http::Response> response = co_await client.begin(scope->context(), name, request);
   if (!response)
-    co_return fail(explain(context, std::move(response).error()).with(Outcome::not_applied));
+    co_return fail(explain(*this, context, std::move(response).error()).with(Outcome::not_applied));
   auto bytes = std::make_unique<Download>(std::move(scope), std::move(response->body));
   GODWIT_CO_TRY(const codec::Frame frame,
                 co_await codec::Frame::read_from(*bytes, codec::kMaxFrameSize));
@@ -392,7 +408,7 @@ Task<void> RemoteNode::forward(const Context& context, const group::WholeRequest
   if (received) co_return received;
   const bool may_write =
       is_write && (response || response.error().outcome() != Outcome::not_applied);
-  Error error = explain(context, std::move(received).error())
+  Error error = explain(*this, context, std::move(received).error())
                     .with(may_write ? Outcome::unknown : Outcome::not_applied);
   if (is_write) co_await permit.expire(context, error);
   co_return fail(std::move(error));

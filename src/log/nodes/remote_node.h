@@ -9,6 +9,9 @@ inline constexpr Duration kHeartbeatInterval = std::chrono::milliseconds(250);
 /// How long a primary that refuses connections must also be silent to count as dead.
 inline constexpr Duration kSilenceUntilDead = 3 * kHeartbeatInterval;
 
+/// Returns the timeout with which another node responds before the deadline of `context`.
+[[nodiscard]] Duration forwarded_timeout(const Context& context);
+
 class RemoteNode;
 
 /// This node, from the view of its links. Thread safety: engine executor only.
@@ -22,9 +25,11 @@ class ThisNode {
   [[nodiscard]] virtual Heartbeat heartbeat() = 0;
   /// Learns that a message of `node` has arrived, or that a heartbeat has failed.
   virtual void on_message(RemoteNode& node, bool is_heartbeat) = 0;
+  /// Learns of the reply to the heartbeat that was sent at `asked`.
+  virtual void on_grant(MonoTime asked, const ReadGrant& grant) = 0;
 };
 
-/// How to reach another node.
+/// How to reach another node. Without a path, the node stands in for one that the config omits.
 struct NodeAddress {
   MemberOptions store;  ///< that the node serves
   http::Node node;
@@ -50,6 +55,7 @@ class RemoteNode final : public Peer {
     int refusals = 0;                   ///< consecutive refused connections
     std::uint64_t restarts = 0;
     std::uint32_t state_digest = 0;
+    bool is_omitted = false;  ///< see `disconnect`
   };
   /// The outer error is that of the network, and the inner one is the node's answer.
   template <class T>
@@ -59,8 +65,10 @@ class RemoteNode final : public Peer {
   RemoteNode(World& world, ThisNode& self, const Transports& transports, NodeAddress address,
              Duration heartbeat_timeout, Duration lease_period);
 
-  /// Sends heartbeats until `context` is cancelled.
-  [[nodiscard]] asio::awaitable<void> run(Context context);
+  /// Sends heartbeats until `until_closed` is cancelled, or `disconnect` is called.
+  [[nodiscard]] asio::awaitable<void> run(Context until_closed);
+  /// Makes the node permanently unreachable, because the config omits the node.
+  void disconnect();
   [[nodiscard]] asio::awaitable<void> exchange(Context context);
   /// Sends the next heartbeat early. `report_progress` does so only if the node lacks news.
   void hurry();
@@ -74,7 +82,7 @@ class RemoteNode final : public Peer {
   }
   /// Returns the Sender of the next message to this node.
   [[nodiscard]] Sender introduce();
-  /// Takes notice of a message from this node. Errors: those of Roles::learn.
+  /// Takes notice of a message from this node. Errors: those of PermitIssuer::record_clock.
   [[nodiscard]] Result<void> hear(const Sender& sender);
   /// Like `hear`, for a heartbeat. Errors: also invalid_argument if the nodes' settings differ.
   [[nodiscard]] Result<void> hear(const Sender& sender, Heartbeat heartbeat, bool is_request);
@@ -85,6 +93,7 @@ class RemoteNode final : public Peer {
   bool is_paused() const override { return self_.roles().state().member(name()).is_paused; }
   const Error* fault() const override;
   bool is_readable() const override;
+  bool is_silent() const override { return world_.mono_now() - heard_ >= kSilenceUntilDead; }
   bool serves_reads() const override { return true; }
   Duration latency() const override { return round_trip_; }
   void check_soon() override { wants_check_ = true; }
@@ -144,7 +153,7 @@ class RemoteNode final : public Peer {
 
   template <class T>
   [[nodiscard]] Forwarded<T> forwarded(const Context& context, T arguments) const {
-    return {std::move(arguments), self_.roles().state().epoch, timeout_for(context)};
+    return {std::move(arguments), self_.roles().state().epoch, forwarded_timeout(context)};
   }
   template <class T, class Arguments>
   [[nodiscard]] Task<Reply<T>> call(const Context& context, const http::RpcClient& client,
@@ -154,7 +163,7 @@ class RemoteNode final : public Peer {
     GODWIT_CO_TRY(const std::string text, co_await send(context, client, name, request, bytes));
     Result<Reply<T>> reply = codec::decode<Reply<T>>(text);
     if (!reply) co_return fail(std::move(reply).error().with(Outcome::unknown));
-    std::ignore = hear(reply->sender);  // The status shows a state that does not fit the config.
+    std::ignore = hear(reply->sender);  // The next message brings another clock reading.
     co_return reply;
   }
   /// Like `call`, with one kind of error.
@@ -169,8 +178,6 @@ class RemoteNode final : public Peer {
   [[nodiscard]] Task<std::string> send(const Context& context, const http::RpcClient& client,
                                        const std::string& name, const std::string& request,
                                        transfer::PrefetchedBody* bytes);
-  [[nodiscard]] Error explain(const Context& context, Error error) const;
-  [[nodiscard]] Duration timeout_for(const Context& context) const;
 
   World& world_;
   ThisNode& self_;
@@ -196,6 +203,7 @@ class RemoteNode final : public Peer {
   std::optional<Error> silence_;   ///< why the node counts as unreachable
   std::optional<Error> mismatch_;  ///< of the settings
   CancelSource presence_;          ///< cancelled with `silence_`
+  CancelSource connection_;
   bool wants_check_ = false;
   bool is_hurried_ = false;
   bool has_progress_ = false;

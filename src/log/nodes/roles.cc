@@ -1,7 +1,5 @@
 #include "log/nodes/roles.h"
 
-#include <fmt/core.h>
-
 #include "base/crc.h"
 #include "coordination/group_file.h"
 
@@ -24,11 +22,23 @@ Names named_in(const GroupState& state) {
   return named;
 }
 
-void set_named(GroupState& state, const Names& stores, const Names& named) {
-  for (MemberState& member : state.members) member.standing = Standing::behind;
-  for (const std::string& store : stores) {
-    const bool is_in_sync = store == state.primary || has_name(named, store);
-    state.edit(store).standing = is_in_sync ? Standing::in_sync : Standing::behind;
+void set_named(GroupState& state, const Names& named) {
+  for (MemberState& member : state.members) {
+    if (member.standing == Standing::joining) continue;
+    const bool is_in_sync = member.name == state.primary || has_name(named, member.name);
+    member.standing = is_in_sync ? Standing::in_sync : Standing::behind;
+  }
+}
+
+bool has_seat_in(const GroupState& state, const std::string& store) {
+  return store == state.primary || state.member(store).standing != Standing::joining;
+}
+
+void set_seat_in(GroupState& state, const std::string& store, bool has_seat) {
+  if (!has_seat) {
+    std::erase_if(state.members, [&store](const MemberState& each) { return each.name == store; });
+  } else if (state.member(store).standing == Standing::joining) {
+    state.edit(store).standing = Standing::behind;
   }
 }
 
@@ -51,14 +61,9 @@ void Roles::learn_incidents(std::span<const Incident> incidents) {
     digest_ = crc32c(as_bytes(encode_group_state(state_)));
 }
 
-Result<void> Roles::learn(const GroupState& state) {
+void Roles::learn(const GroupState& state) {
   learn_incidents(state.incidents);
-  if (state.epoch == 0 || rank_of(state) <= rank_of(state_)) return {};
-  if (!has_name(options_.stores, state.primary)) {
-    return fail(Error(Code::not_found,
-                      fmt::format("the recorded primary '{}' is not in the config", state.primary))
-                    .with_hint("add the store; switch over before you remove a primary"));
-  }
+  if (state.epoch == 0 || rank_of(state) <= rank_of(state_)) return;
   const GroupState before = std::exchange(state_, state);
   state_.incidents = before.incidents;
   // Two nodes without a shared coordinator have promoted different stores.
@@ -67,7 +72,6 @@ Result<void> Roles::learn(const GroupState& state) {
   if (state_.epoch != before.epoch || state_.lease != before.lease) since_ = world_.mono_now();
   if (state_.epoch != before.epoch) std::exchange(move_, {}).cancel();
   options_.on_change(before);
-  return {};
 }
 
 Task<void> Roles::sync(const Context& context) {
@@ -108,10 +112,10 @@ Task<void> Roles::attempt(const Context& context, const Edit& edit) {
     Result<GroupSnapshot> read = co_await coordinator_.read(context, options_.group);
     if (!read) co_return refuse(std::move(read).error());
     stored_ = *std::move(read);
-    Result<void> edited = learn(stored_->state);
+    learn(stored_->state);
     next.state = state_;
-    if (edited) edited = edit(next.state);
-    if (!edited) co_return refuse(std::move(edited).error());
+    if (Result<void> edited = edit(next.state); !edited)
+      co_return refuse(std::move(edited).error());
   }
   // At a slow coordinator, a write would delay the lease, so incidents await the next change.
   GroupState stored = stored_->state;
@@ -131,7 +135,8 @@ Task<void> Roles::attempt(const Context& context, const Edit& edit) {
   }
   is_unsure_ = false;
   stored_ = {next.state, *revision};
-  co_return learn(next.state);
+  learn(next.state);
+  co_return Result<void>();
 }
 
 }  // namespace godwit::log

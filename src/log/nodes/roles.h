@@ -19,7 +19,6 @@ class Roles {
   struct Options {
     std::string group;
     std::string first_primary;
-    Names stores;
     bool is_shared = false;  ///< All nodes have the same coordinator.
     /// Is called after each change, with the state before.
     std::function<void(const GroupState&)> on_change = {};
@@ -40,11 +39,11 @@ class Roles {
   [[nodiscard]] Coordinator& coordinator() const { return coordinator_; }
   [[nodiscard]] bool is_shared() const { return options_.is_shared; }
 
-  /// Adopts `state` if it is the later one. Errors: not_found if the config lacks its primary.
-  [[nodiscard]] Result<void> learn(const GroupState& state);
+  /// Adopts `state` if it is the later one.
+  void learn(const GroupState& state);
   void learn_incidents(std::span<const Incident> incidents);
 
-  // Errors of both calls: the coordinator's; those of `learn` and `edit`.
+  // Errors of both calls: the coordinator's; those of `edit`.
 
   /// Exchanges the state with the coordinator.
   [[nodiscard]] Task<void> sync(const Context& context);
@@ -69,7 +68,10 @@ class Roles {
 
 /// Returns the targets that may take over without an operator.
 [[nodiscard]] Names named_in(const GroupState& state);
-/// Names exactly `named`, among `stores`.
-void set_named(GroupState& state, const Names& stores, const Names& named);
+/// Names exactly `named`, among the stores with a seat.
+void set_named(GroupState& state, const Names& named);
+/// See Peer::has_seat. The first epoch gives a seat to each store of its config.
+[[nodiscard]] bool has_seat_in(const GroupState& state, const std::string& store);
+void set_seat_in(GroupState& state, const std::string& store, bool has_seat);
 
 }  // namespace godwit::log

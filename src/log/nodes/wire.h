@@ -5,7 +5,7 @@
 #include "group/interface/group_interface.h"
 #include "http/calls.h"
 #include "http/permits.h"
-#include "log/primary/leader.h"
+#include "log/nodes/local_reads.h"
 
 // The calls between the nodes of a group: those of log/primary/peer.h, heartbeats, and the calls of
 // clients on their way to the primary.
@@ -58,6 +58,7 @@ struct Heartbeat {
   std::map<std::string, std::string> settings = {};
   std::string release = {};
   std::vector<std::string> secret_ids = {};  ///< see objects::secret_ids
+  std::optional<ReadGrant> reads = {};       ///< in a reply of the primary
 };
 
 /// Describes the bytes that follow a request's frame. See transfer::Incoming.

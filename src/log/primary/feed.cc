@@ -52,9 +52,10 @@ class UploadWatch final : public Body {
     return idle_since_ && world_.mono_now() - *idle_since_ >= patience_ + sending;
   }
 
-  asio::awaitable<void> cancel_if_stalled(Context context, CancelSource& upload) {
-    while (co_await context.sleep(1s)) {
-      if (has_stalled()) upload.cancel();
+  asio::awaitable<void> cancel_if_stalled(Context context, CancelSource& upload,
+                                          std::function<bool()> is_futile) {
+    while (co_await context.sleep(100ms)) {
+      if (has_stalled() || is_futile()) upload.cancel();
     }
   }
 
@@ -75,7 +76,7 @@ Feed::Feed(World& world, Parts parts, const Term& term, const Position& previous
       term_(term),
       epoch_(term.first.epoch),
       before_queue_(previous),
-      last_index_(term.first.index),
+      last_index_(std::max(term.first.index, previous.index)),
       samples_{{last_index_, world.mono_now()}},
       last_progress_(world.mono_now()) {}
 
@@ -213,9 +214,14 @@ bool Feed::is_catching_up() const {
          lag() > kCaughtUp && !is_stuck_for(kCaughtUp);
 }
 
+std::uint64_t Feed::holes() const {
+  const std::uint64_t own = target().report().holes;
+  return own == 0 ? 0 : own - std::min(own, parts_.primary.report().holes);
+}
+
 bool Feed::is_promising() const {
   const bool has_returned = phase_ == Phase::away && presence_.token().cancelled();
-  return (target().is_available() || target().is_opening()) &&
+  return !stop_.token().cancelled() && (target().is_available() || target().is_opening()) &&
          (has_returned || !is_stuck_for(target().options().sync_timeout));
 }
 
@@ -225,7 +231,8 @@ void Feed::distrust() {
 }
 
 Task<std::shared_ptr<void>> Feed::stage(const Context& context, const Destination& to,
-                                        transfer::PrefetchedBody& bytes) {
+                                        transfer::PrefetchedBody& bytes,
+                                        std::function<bool()> is_futile) {
   const Staging body{epoch_, next_ticket_++, to.key, to.metadata, to.id, to.is_current};
   tickets_.insert(body.ticket);
   std::shared_ptr<void> handle(this, [ticket = body.ticket](Feed* feed) {
@@ -237,7 +244,7 @@ Task<std::shared_ptr<void>> Feed::stage(const Context& context, const Destinatio
   const Context watched = context.with_cancel(has_ended.token());
   UploadWatch watch(world_, bytes, target().options().sync_timeout);
   TaskGroup watching(world_.executor());
-  watching.spawn(watch.cancel_if_stalled(watched, has_ended));
+  watching.spawn(watch.cancel_if_stalled(watched, has_ended, std::move(is_futile)));
   ++uploads_;
   const Result<void> staged = co_await target().target().stage(watched, body, bytes);
   --uploads_;
@@ -249,7 +256,16 @@ Task<std::shared_ptr<void>> Feed::stage(const Context& context, const Destinatio
   co_return handle;
 }
 
-asio::awaitable<void> Feed::run(Context context) {
+Task<void> Feed::await_install(const Context& context, const std::string& key,
+                               std::uint64_t index) const {
+  const CancelScope while_present(context, presence_.token());
+  const Position entry{epoch_, index};
+  co_return co_await target().target().await_install(while_present.context(), key, entry);
+}
+
+asio::awaitable<void> Feed::run(Context in_epoch) {
+  const CancelScope until_stopped(in_epoch, stop_.token());
+  const Context& context = until_stopped.context();
   TaskGroup adoption(world_.executor());
   adoption.spawn(await_adoption(context));
   presence_.cancel();
@@ -313,7 +329,7 @@ Task<void> Feed::follow(const Context& context) {
 
 // Rows change during the comparison, so the entries of that period complete the result.
 Task<void> Feed::jump(const Context& context) {
-  changed_during_jump_ = primary().journal().unapplied_rows();
+  changed_during_jump_ = unapplied_rows(primary().journal());
   const RowPage header{.session = {epoch_, sessions_},
                        .history = primary().journal().received().messages(),
                        .last_unproven = term_.last_unproven,
@@ -348,12 +364,7 @@ Task<void> Feed::hand_over(const Context& context, std::span<const format::Row> 
   constexpr std::size_t kConcurrentItems = 32;
   if (items.empty()) co_return Result<void>();
   world_.mark("a target's diverged writes are set aside");
-  const auto add = [&](std::size_t i) -> Task<void> {
-    GODWIT_CO_TRY(const auto body,
-                  co_await primary().catalog().locate(context, items[i].body().id()));
-    if (body) co_return Result<void>();  // A body is in at most one row.
-    co_return co_await parts_.primary.keep_for_review(context, items[i]);
-  };
+  const auto add = [&](std::size_t i) { return parts_.primary.keep_for_review(context, items[i]); };
   GODWIT_CO_CHECK(co_await for_each_index(world_, items.size(), kConcurrentItems, add));
   // The jump ends the divergence, so a crash must not lose these rows afterwards.
   co_return co_await primary().journal().secure(context);
@@ -407,6 +418,8 @@ asio::awaitable<void> Feed::send(Context context, Append message, Result<void>& 
   Bytes size = 0;
   for (const Shipment& shipment : message.entries) size += size_of(shipment);
   const bool is_piece = !message.entries.empty() && message.entries.back().entry.continues();
+  const std::uint64_t last =
+      message.entries.empty() || is_piece ? 0 : message.entries.back().entry.position().index();
   ++in_flight_;
   const Bytes load = bytes_in_flight_ += size;
   const MonoTime begun = world_.mono_now();
@@ -418,6 +431,10 @@ asio::awaitable<void> Feed::send(Context context, Append message, Result<void>& 
                  : std::min(window_, kInitialWindow);
   if (sent && is_piece) last_progress_ = world_.mono_now();
   if (was_full) changed_.notify_all();
+  if (sent && last > received_index()) {
+    received_index_ = last;
+    parts_.on_change();
+  }
   if (sent || !context.check()) co_return;
   outcome = std::move(sent);
   session_.cancel();

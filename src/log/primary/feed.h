@@ -22,7 +22,7 @@ class Feed {
     Member& primary;
     Peer& target;
     FailureLog& failures;
-    std::function<void()> on_change;      ///< of `is_in_sync`
+    std::function<void()> on_change;      ///< of `is_in_sync` or `received_index`
     std::function<void()> on_superseded;  ///< The target has promised a later epoch.
   };
   /// The facts of the feed's epoch.
@@ -35,8 +35,9 @@ class Feed {
   /// The first call of `ship` has the entry after `previous`.
   Feed(World& world, Parts parts, const Term& term, const Position& previous);
 
-  /// Feeds the target until `context` is cancelled.
-  [[nodiscard]] asio::awaitable<void> run(Context context);
+  /// Feeds the target until `in_epoch` is cancelled, or `stop` is called.
+  [[nodiscard]] asio::awaitable<void> run(Context in_epoch);
+  void stop() { stop_.cancel(); }
 
   /// Queues an entry of the primary, with the inline `bodies` and the target's copies of the
   /// others.
@@ -45,9 +46,14 @@ class Feed {
   void update(std::uint64_t commit, bool is_awaited);
 
   /// Writes a body at the target before the entry exists, and returns its handle for
-  /// StagedBody::copies, which must not outlive the feed. Errors: those of Target::stage.
+  /// StagedBody::copies, which must not outlive the feed. Gives up once `is_futile`
+  /// returns true. Errors: those of Target::stage.
   [[nodiscard]] Task<std::shared_ptr<void>> stage(const Context& context, const Destination& to,
-                                                  transfer::PrefetchedBody& bytes);
+                                                  transfer::PrefetchedBody& bytes,
+                                                  std::function<bool()> is_futile);
+  /// Calls Target::await_install, until the target becomes unavailable.
+  [[nodiscard]] Task<void> await_install(const Context& context, const std::string& key,
+                                         std::uint64_t index) const;
   [[nodiscard]] bool is_staging() const { return uploads_ > 0; }
   /// Ends `is_in_sync` for a moment, because the target has refused a body.
   void distrust();
@@ -57,6 +63,10 @@ class Feed {
   [[nodiscard]] bool is_filling() const { return state_.is_filling; }
   /// Returns the index up to which the target is complete, or 0 before the epoch's first entry.
   [[nodiscard]] std::uint64_t complete_index() const { return complete_index_; }
+  /// Returns the last entry whose arrival the target has confirmed.
+  [[nodiscard]] std::uint64_t received_index() const {
+    return std::max(received_index_, complete_index_);
+  }
   /// Returns true if the entry `index`, which belongs to `bucket`, is complete at the target.
   [[nodiscard]] bool has(std::uint64_t index, const std::string& bucket) const;
   /// Returns the number of entries that the target lacks. Before a jump, this is a lower bound.
@@ -76,11 +86,21 @@ class Feed {
   [[nodiscard]] bool is_catching_up() const;
   /// Returns a count of bytes that grows with the target's work. See `kCostOfEntry`.
   [[nodiscard]] Bytes progress() const { return state_.fetched + kCostOfEntry * complete_index_; }
+  /// Returns the number of bodies that the target has given up, and that the primary has.
+  [[nodiscard]] std::uint64_t holes() const;
+  /// Returns true if the target has too many holes to stand in for the primary.
+  [[nodiscard]] bool keeps_making_holes() const { return holes() >= 10; }
   /// Returns true if the target may be in sync soon.
   [[nodiscard]] bool is_promising() const;
 
-  /// The last acknowledged protection that the target did not have at that time.
-  std::uint64_t missed_protection = 0;
+  /// The leader's decisions about the target.
+  struct Status {
+    bool is_counted = false;  ///< Commits may rely on the target, which therefore has a seat.
+    /// The last acknowledged protection that the target did not have at that time.
+    std::uint64_t missed_protection = 0;
+    MonoTime leased_until{};  ///< see Leader::grant_lease
+  };
+  Status status;
 
  private:
   enum class Phase : std::uint8_t { away, joining, catching_up, in_sync };
@@ -129,6 +149,7 @@ class Feed {
   const Epoch epoch_;
   Phase phase_ = Phase::away;
   std::uint64_t sessions_ = 0;
+  CancelSource stop_;
   CancelSource session_;
   CancelSource presence_;  ///< cancelled while the target is unavailable
 
@@ -154,6 +175,7 @@ class Feed {
   std::uint64_t commit_ = 0;
   bool is_awaited_ = false;
   std::uint64_t adopted_ = 0;
+  std::uint64_t received_index_ = 0;
   std::uint64_t complete_index_ = 0;
   std::deque<Sample> samples_;  ///< of the entries that the target lacks
   MonoTime last_progress_;

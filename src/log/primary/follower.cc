@@ -9,7 +9,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr std::size_t kConcurrentFetches = 32;
+constexpr std::size_t kMaxFetches = 32;
 /// A round may run this many fetches whatever the window, which then has no measure of their size.
 constexpr std::size_t kMinFetches = 4;
 constexpr Duration kAdvanceInterval = 200ms;
@@ -53,9 +53,19 @@ bool Follower::is_current() const {
   return session_ && journal().applied().end().epoch == last_session_.epoch;
 }
 
+bool Follower::has_reached(const Position& commit) const {
+  return promised() == commit.epoch && journal().applied().contains(commit) &&
+         last_flushed_ <= commit && !journal().notes().is_filling();
+}
+
 Result<void> Follower::check_session(const SessionId& session) const {
   if (session_ && session == last_session_) return {};
   return fail(Code::unavailable, "the target has left the primary's session");
+}
+
+Task<void> Follower::flush(const Context& context) {
+  last_flushed_ = journal().received().end();
+  return journal().flush(context);
 }
 
 void Follower::interrupt() {
@@ -103,7 +113,7 @@ Task<LogState> Follower::promise(const Context& context, const Epoch& epoch) {
   GODWIT_CO_TRY(const KeyLocks::Held turn, co_await turn_.acquire(context, {}));
   if (epoch != last_session_.epoch) {
     GODWIT_CO_TRY(const bool is_accepted, co_await accept(context, epoch));
-    if (is_accepted) GODWIT_CO_CHECK(co_await journal().flush(context));
+    if (is_accepted) GODWIT_CO_CHECK(co_await flush(context));
   }
   co_return co_await describe(context);
 }
@@ -132,7 +142,7 @@ Task<PageDifferences> Follower::compare(const Context& context, const RowPage& p
   GODWIT_CO_CHECK(check_session(page.session));
   const CancelScope in_session(context, session_->token());
   if (!comparer_) {
-    GODWIT_CO_CHECK(co_await journal().flush(in_session.context()));
+    GODWIT_CO_CHECK(co_await flush(in_session.context()));
     GODWIT_CO_TRY(const auto record, co_await read_record(context, parts_.replica));
     comparer_.emplace(parts_.replica, record ? record->last_unproven() : 0);
   }
@@ -309,7 +319,8 @@ Task<void> Follower::fetch_round(const Context& context, std::span<const format:
     }
     co_return context.check();
   };
-  const std::size_t share = std::max<std::size_t>(2, kConcurrentFetches / running_.size());
+  const std::size_t workers = std::min(parts_.self.options().workers, kMaxFetches);
+  const std::size_t share = std::max(std::min<std::size_t>(2, workers), workers / running_.size());
   std::ignore = co_await for_each_index(world_, rows.size(), share, copy);
   journal().advance();
   co_return outcome;

@@ -47,6 +47,8 @@ class Follower final : public Target {
   /// closes, and before the store leads.
   [[nodiscard]] asio::awaitable<void> stop();
 
+  void set_bandwidth(transfer::BandwidthTimetable limit) { limiter_.set(std::move(limit)); }
+
   [[nodiscard]] Task<LogState> describe(const Context& context);
   [[nodiscard]] Epoch promised() const;
   [[nodiscard]] FollowerState state() const;
@@ -54,6 +56,10 @@ class Follower final : public Target {
   void add_counts(StoreReport& report) const;
   /// Returns true if the store follows a primary, and has applied an entry of that epoch.
   [[nodiscard]] bool is_current() const;
+  /// Returns true if the catalog shows the primary's entries up to `commit`, and only commits.
+  [[nodiscard]] bool has_reached(const Position& commit) const;
+  /// Returns the last entry that may have been applied without a commit.
+  [[nodiscard]] Position last_flushed() const { return last_flushed_; }
 
  private:
   /// A staged body that awaits its entry.
@@ -64,6 +70,7 @@ class Follower final : public Target {
 
   [[nodiscard]] Journal& journal() const { return parts_.replica.journal(); }
   [[nodiscard]] Result<void> check_session(const SessionId& session) const;
+  [[nodiscard]] Task<void> flush(const Context& context);
   [[nodiscard]] asio::awaitable<void> end_session();
   [[nodiscard]] Task<bool> accept(const Context& context, const Epoch& epoch);
 
@@ -85,6 +92,7 @@ class Follower final : public Target {
   KeyLocks turn_;                     ///< held by each call that changes the session or the log
   std::optional<Place> promised_in_;  ///< the segment with the last promise
   std::map<std::string, Held> held_;  ///< by ID; of the promised epoch
+  Position last_flushed_ = journal().received().end();
 
   SessionId last_session_;
   std::optional<CancelSource> session_;  ///< absent between two sessions

@@ -12,6 +12,16 @@ using namespace std::chrono_literals;
 
 constexpr Duration kFirstCommitPatience = 5s;
 
+/// Lets `entry` commit with `targets`, and lets those targets apply it without a large body.
+void weaken(format::Entry& entry, std::size_t targets, bool has_large_body) {
+  entry.set_needed_targets(static_cast<std::uint32_t>(targets));
+  for (format::Row& row : *entry.mutable_rows()) {
+    row.set_is_weak(true);
+    if (targets == 0 && has_large_body && row.table() == format::OBJECT && row.has_body())
+      row.set_is_body_optional(true);
+  }
+}
+
 }  // namespace
 
 Leader::Leader(World& world, Parts parts, const Policy& policy, format::EpochRecord record)
@@ -23,8 +33,8 @@ Leader::Leader(World& world, Parts parts, const Policy& policy, format::EpochRec
       refuses_until_(world.mono_now() +
                      std::min(WallTime(Duration(record_.refuses_until())) - world.wall_now(),
                               policy.pause_after_loss)),
-      named_(parts_.naming.named),
-      may_be_named_(parts_.naming.named),
+      roster_(world, {parts_.primary, policy_, feeds_, voters_, progress_, changed_,
+                      [this] { update(); }, parts_.set_seat, parts_.naming}),
       loops_(world.executor()) {}
 
 Task<void> Leader::start(const Context& context, const std::optional<Start>& start) {
@@ -33,25 +43,59 @@ Task<void> Leader::start(const Context& context, const std::optional<Start>& sta
     co_return co_await replica().lead_alone(context);
   }
   first_ = replica().journal().received().end();
-  started_ = last_shipped_ = world_.mono_now();
+  started_ = progress_.last_shipped = world_.mono_now();
   voters_.memberships.push_back(
       {first_.index, {record_.members().begin(), record_.members().end()}});
   for (Peer* const target : parts_.targets) {
-    const Feed::Parts parts{parts_.primary, *target, parts_.failures, [this] { update(); },
-                            parts_.on_superseded};
-    const Feed::Term term{first_, record_.last_unproven(), policy_.replays_writes()};
-    Feed& feed = feeds_.emplace_back(world_, parts, term, start ? start->previous : first_);
+    Feed& feed = add_feed(*target, start ? start->previous : first_);
+    feed.status.is_counted = target->has_seat;
     if (start) feed.ship(start->entry, {});
   }
   GODWIT_CO_CHECK(
       co_await replica().lead(context, first_.epoch, std::bind_front(&Leader::ship, this)));
-  const Context background = Context(world_).with_cancel(stop_.token());
-  for (Feed& feed : feeds_) loops_.spawn(feed.run(background));
-  loops_.spawn(supervise(background));
-  if (policy_.replays_writes()) loops_.spawn(replay(background));
+  for (Feed& feed : feeds_) loops_.spawn(feed.run(background_));
+  loops_.spawn(supervise(background_));
+  if (policy_.replays_writes() || policy_.on_conflict) replay_ = Replay::due;
+  loops_.spawn(replay(background_));
   update();
-  if (parts_.naming.record) loops_.spawn(keep_names(background));
+  loops_.spawn(roster_.keep_names(background_));
+  loops_.spawn(roster_.keep_seats(background_));
   co_return Result<void>();
+}
+
+Feed& Leader::add_feed(Peer& target, const Position& previous) {
+  const Feed::Parts parts{parts_.primary, target, parts_.failures, [this] { update(); },
+                          parts_.on_superseded};
+  const Feed::Term term{first_, record_.last_unproven(), policy_.replays_writes()};
+  return feeds_.emplace_back(world_, parts, term, previous);
+}
+
+void Leader::set_targets(std::span<Peer* const> targets) {
+  if (stop_.token().cancelled()) return;
+  GODWIT_ASSERT(!is_alone());
+  std::map<std::string, Feed::Status> replaced;
+  std::vector<Feed*> ended;
+  std::vector<Feed*> begun;
+  for (auto feed = feeds_.begin(); feed != feeds_.end();) {
+    const auto each = feed++;
+    if (std::ranges::count(targets, &each->target()) > 0) continue;
+    const std::string& name = each->target().name();
+    const bool is_needed = voters_.is_member(name) || has_name(roster_.may_be_named(), name);
+    if (is_needed && std::ranges::count(targets, name, &Peer::name) == 0) continue;
+    replaced[name] = each->status;
+    ended.push_back(&*each);
+    former_feeds_.splice(former_feeds_.end(), feeds_, each);
+  }
+  for (Peer* const target : targets) {
+    if (std::ranges::any_of(feeds_, [target](auto& feed) { return &feed.target() == target; }))
+      continue;
+    begun.push_back(&add_feed(*target, replica().journal().received().end()));
+    begun.back()->status = replaced[target->name()];
+  }
+  // The feeds call back, so the list has to be complete first.
+  for (Feed* const feed : ended) feed->stop();
+  for (Feed* const feed : begun) loops_.spawn(feed->run(background_));
+  update();
 }
 
 asio::awaitable<void> Leader::stop() {
@@ -69,42 +113,74 @@ void Leader::ship(const format::Entry& entry, std::span<StagedBody> bodies) {
         {entry.position().index(), {record_.members().begin(), record_.members().end()}});
   }
   if (std::ranges::any_of(entry.rows(), &format::Row::awaits_replay)) replay_ = Replay::due;
-  last_shipped_ = world_.mono_now();
+  if (entry.has_needed_targets()) weak_[entry.position().index()] = entry.needed_targets();
+  if (policy_.mode == Mode::async && entry.kind() == format::Entry::PROTECTION &&
+      std::ranges::count(entry.rows(), format::RECORD, &format::Row::table) > 0)
+    settings_[entry.position().index()] = world_.mono_now();
+  progress_.last_shipped = world_.mono_now();
   for (Feed& feed : feeds_) feed.ship(entry, bodies);
   changed_.notify_all();
 }
 
 void Leader::update() {
-  if (feeds_.empty() || stop_.token().cancelled() || std::exchange(is_updating_, true)) return;
+  if (is_alone() || stop_.token().cancelled() || std::exchange(is_updating_, true)) return;
+  // A target may serve reads, so it must not get ahead of the primary's catalog.
   const auto update_feeds = [this] {
-    for (Feed& feed : feeds_) feed.update(commit_, waiters_ > 0 || voters_.counts_on(feed));
+    for (Feed& feed : feeds_)
+      feed.update(last_visible().index,
+                  waiters_ > 0 || !settings_.empty() || voters_.counts_on(feed));
   };
   update_feeds();
-  if (const std::uint64_t commit = voters_.find_commit(replica().journal().complete().index);
-      commit > commit_) {
-    commit_ = commit;
-    while (voters_.memberships.size() > 1 && voters_.memberships[1].index <= commit_)
-      voters_.memberships.erase(voters_.memberships.begin());
-    replica().journal().commit(commit_);
+  const std::uint64_t before = progress_.commit;
+  advance_commit();
+  if (progress_.commit > before) {
+    replica().journal().commit(progress_.commit);
     update_feeds();
   }
   is_updating_ = false;
   changed_.notify_all();
 }
 
-bool Leader::is_recent(const Peer& target, Duration max_lag) const {
-  if (&target == &parts_.primary) return false;
-  const Feed& feed = voters_.feed_of(target.name());
-  // A named target holds what the previous epoch has promised.
-  const bool has_begun = feed.complete_index() > 0 || has_name(may_be_named_, target.name());
-  return has_begun && feed.complete_index() >= feed.missed_protection &&
-         feed.lag() - (world_.mono_now() - last_shipped_) <= max_lag;
+/// Returns the index up to which `settings_` lets entries commit. A primary that is cut off must
+/// not act on a setting that its successor will lack, so the setting waits for the named targets.
+std::uint64_t Leader::release_settings() {
+  constexpr Duration kPatience = 2s;
+  for (; !settings_.empty(); settings_.erase(settings_.begin())) {
+    const auto [index, shipped] = *settings_.begin();
+    bool is_held = false;
+    for (const std::string& name : roster_.may_be_named()) {
+      Feed& feed = voters_.feed_of(name);
+      const bool is_late = world_.mono_now() >= shipped + kPatience;
+      if (feed.received_index() >= index || (is_late && !feed.target().is_silent())) continue;
+      is_held = true;
+      if (is_late || !feed.target().is_available())
+        feed.status.missed_protection = std::max(feed.status.missed_protection, index);
+    }
+    if (is_held) return index - 1;
+  }
+  return Journal::kEverything;
+}
+
+void Leader::advance_commit() {
+  const std::uint64_t own = std::min(replica().journal().complete().index, release_settings());
+  progress_.full_commit = std::max(progress_.full_commit, voters_.find_commit(own));
+  while (voters_.memberships.size() > 1 && voters_.memberships[1].index <= progress_.full_commit)
+    voters_.memberships.erase(voters_.memberships.begin());
+  progress_.commit = std::max(progress_.commit, progress_.full_commit);
+  weak_.erase(weak_.begin(), weak_.upper_bound(progress_.commit));
+  for (; progress_.commit < own && weak_.contains(progress_.commit + 1);
+       weak_.erase(++progress_.commit)) {
+    const auto holders = std::ranges::count_if(feeds_, [this](const Feed& feed) {
+      return voters_.counts_on(feed) && feed.complete_index() > progress_.commit;
+    });
+    if (std::cmp_less(holders, weak_.at(progress_.commit + 1))) break;
+  }
 }
 
 LostPrimary Leader::as_lost() const {
   LostPrimary lost{parts_.primary.name()};
-  if (commit_ == 0) return lost;
-  lost.commit = {first_.epoch, commit_};
+  if (progress_.commit == 0) return lost;
+  lost.commit = {first_.epoch, progress_.commit};
   if (voters_.memberships.size() == 1) lost.members = voters_.memberships.front().members;
   return lost;
 }
@@ -168,9 +244,11 @@ Task<StagedBody> Leader::stage_at_once(const Context& context, const Destination
     std::unique_ptr<Body> stream = {};
     Result<std::shared_ptr<void>> result = {};
   };
+  const auto gives_way = [this](const Feed* feed) { return voters_.should_give_way(*feed); };
   std::vector<Copy> copies(1);
   for (Feed* const feed : need.feeds) {
-    if (feed->is_in_sync() && copies.size() <= need.count) copies.push_back({feed});
+    if (feed->is_in_sync() && !gives_way(feed) && copies.size() <= need.count)
+      copies.push_back({feed});
   }
   std::optional<Tee> tee;
   if (!bytes.is_whole) tee.emplace(world_.executor(), *bytes.rest.body);
@@ -184,7 +262,8 @@ Task<StagedBody> Leader::stage_at_once(const Context& context, const Destination
     if (copy.stream) streamed.emplace(bytes).rest.body = copy.stream.get();
     transfer::PrefetchedBody& source = streamed ? *streamed : bytes;
     if (copy.feed != nullptr) {
-      copy.result = co_await copy.feed->stage(together, to, source);
+      copy.result =
+          co_await copy.feed->stage(together, to, source, std::bind_front(gives_way, copy.feed));
     } else if (result = co_await replica().stage(together, to, source); !result) {
       has_failed.cancel();
     }
@@ -276,15 +355,19 @@ Task<std::uint64_t> Leader::commit_write(const Context& context, Decision decisi
   std::uint64_t index = 0;
   bool is_protection = false;
   std::string bucket;
+  const std::size_t needed = voters_.need_of(mode).count;
+  const bool has_large_body = !std::ranges::all_of(bodies, &StagedBody::is_inline);
   const auto decide = [&](Draft& draft) -> Result<void> {
     // This leader cannot tell whether a later epoch has committed, even at the same primary.
-    if (!feeds_.empty() && from_message(draft.entry.position()).epoch != first_.epoch)
+    if (!is_alone() && from_message(draft.entry.position()).epoch != first_.epoch)
       return fail(primary_has_moved());
     GODWIT_CHECK(decision(draft));
     index = draft.entry.position().index() - (draft.entry.rows().empty() ? 1 : 0);
     // A successor is chosen by its complete position, so no bucket may pass such a write.
     if (is_stronger(mode, policy_.mode)) draft.entry.clear_bucket();
     is_protection = draft.entry.kind() == format::Entry::PROTECTION;
+    if (is_stronger(policy_.mode, mode) && !is_protection && !is_alone())
+      weaken(draft.entry, needed, has_large_body);
     if (!draft.entry.rows().empty()) bucket = draft.entry.bucket();
     return {};
   };
@@ -322,12 +405,14 @@ Task<void> Leader::protect(const Context& context, std::uint64_t index, const st
   const Result<void> copied = co_await wait_for_copies(context, targets, index, bucket);
   if (!copied && stop_.token().cancelled()) co_return fail(primary_has_moved());
   for (Feed& feed : feeds_) {
-    if (!feed.has(index, bucket)) feed.missed_protection = std::max(feed.missed_protection, index);
+    if (!feed.has(index, bucket))
+      feed.status.missed_protection = std::max(feed.status.missed_protection, index);
   }
   changed_.notify_all();
   co_return co_await wait_until(context, [&] {
-    return std::ranges::all_of(
-        may_be_named_, [&](const auto& name) { return voters_.feed_of(name).has(index, bucket); });
+    return std::ranges::all_of(roster_.may_be_named(), [&](const auto& name) {
+      return voters_.feed_of(name).has(index, bucket);
+    });
   });
 }
 
@@ -357,8 +442,8 @@ Task<void> Leader::wait_until_installed(const Context& context, const std::strin
   for (std::size_t left = need.count; const Feed* const feed : need.feeds) {
     if (left == 0 || feed->complete_index() < index) continue;
     --left;
-    const Position entry{first_.epoch, index};
-    GODWIT_CO_CHECK(co_await feed->target().target().await_install(limited, key, entry));
+    const Result<void> installed = co_await feed->await_install(limited, key, index);
+    if (!installed && !policy_.degrades && feed->status.is_counted) co_return installed;
   }
   co_return Result<void>();
 }
@@ -366,14 +451,17 @@ Task<void> Leader::wait_until_installed(const Context& context, const std::strin
 Task<void> Leader::wait_for_first_commit(const Context& context) {
   if (has_committed()) co_return Result<void>();
   const Context limited = context.with_deadline(started_ + kFirstCommitPatience);
-  std::ignore =
-      co_await wait_until(limited, [this] { return commit_ > 0 || !check_targets(policy_.mode); });
+  std::ignore = co_await wait_until(
+      limited, [this] { return progress_.commit > 0 || !check_targets(policy_.mode); });
   co_return context.check();
 }
 
 Task<void> Leader::wait_for(const Context& context, const Peer& target, std::uint64_t max_backlog,
                             std::uint64_t index) {
-  const Feed& feed = voters_.feed_of(target.name());
+  const auto found = std::ranges::find(feeds_, &target, [](auto& each) { return &each.target(); });
+  if (found == feeds_.end())
+    co_return fail(Code::unavailable, fmt::format("'{}' has left the group", target.name()));
+  const Feed& feed = *found;
   const auto is_near = [&] {
     return feed.complete_index() > 0 &&
            (feed.backlog() <= max_backlog || feed.complete_index() >= index) && !feed.is_filling();
@@ -394,7 +482,7 @@ bool Leader::is_known_everywhere(const Position& change) const {
 }
 
 Task<void> Leader::wait_for_replay(const Context& context) {
-  if (feeds_.empty() || !policy_.replays_writes()) co_return Result<void>();
+  if (is_alone() || !(policy_.replays_writes() || policy_.on_conflict)) co_return Result<void>();
   co_return co_await wait_until(context, [this] {
     return replay_ == Replay::done && std::ranges::none_of(feeds_, &Feed::is_joining);
   });
@@ -409,7 +497,7 @@ asio::awaitable<void> Leader::replay(Context context) {
     replay_ = Replay::running;
     const Result<void> drained = co_await replica().sequencer().drain(context);
     const Result<bool> has_ended =
-        drained ? co_await replay_set_aside(context, replica()) : fail(drained.error());
+        drained ? co_await replay_set_aside(context, replica(), policy_) : fail(drained.error());
     parts_.failures.record({"replay set-aside writes", ""}, has_ended);
     if (replay_ == Replay::running && has_ended == true) replay_ = Replay::done;
     changed_.notify_all();
@@ -423,67 +511,30 @@ Replication Leader::describe() const {
   for (const Result<void>& admitted : {check_loss(), check_targets(policy_.mode)}) {
     if (!admitted) status.refusal = admitted.error();
   }
+  refused_since_ =
+      status.refusal ? std::optional(refused_since_.value_or(world_.mono_now())) : std::nullopt;
+  if (refused_since_) status.refused_for = world_.mono_now() - *refused_since_;
   if (policy_.mode != Mode::async) status.copies_written = 1 + voters_.need_of(policy_.mode).count;
-  const Names wanted = parts_.naming.record ? wanted_names() : Names();
   for (const Feed& feed : feeds_) {
     const std::string& name = feed.target().name();
     const std::uint64_t tasks = feed.backlog() + feed.target().state().uninstalled;
     Replication::Target& target =
         status.targets.emplace_back(name, Standing::joining, feed.lag(), tasks);
-    if (feed.is_filling()) continue;
-    const bool holds_commits = feed.complete_index() >= commit_ && feed.complete_index() > 0;
-    const bool awaits_name = has_name(wanted, name) && !has_name(named_.value_or(Names()), name);
+    if (status.refusal && voters_.counts_on(feed) && !feed.is_promising())
+      status.missing_target = name;
+    if (feed.is_filling() || !feed.target().has_seat) continue;
+    const bool holds_commits =
+        feed.complete_index() >= progress_.commit && feed.complete_index() > 0;
     const bool is_in_sync = feed.is_in_sync() || (holds_commits && voters_.counts_on(feed));
-    target.standing = is_in_sync && !awaits_name ? Standing::in_sync : Standing::behind;
+    const bool is_fit = is_in_sync && !roster_.awaits_name(name) && !feed.keeps_making_holes();
+    target.standing = is_fit ? Standing::in_sync : Standing::behind;
     const std::uint64_t first_entries =
         feed.complete_index() == 0 ? 1 : 0;  // The epoch's own entry
     target.writes_at_risk =
-        holds_commits ? 0 : feed.backlog() - std::min(feed.backlog(), first_entries);
+        feed.holes() +
+        (holds_commits ? 0 : feed.backlog() - std::min(feed.backlog(), first_entries));
   }
   return status;
-}
-
-/// Returns the targets that should be named.
-Names Leader::wanted_names() const {
-  const Names members = policy_.has_members() ? voters_.wanted_members() : Names();
-  Names names;
-  for (const Feed& feed : feeds_) {
-    const Peer& target = feed.target();
-    const bool was_named = has_name(may_be_named_, target.name());
-    bool is_fit = feed.is_in_sync() || (was_named && feed.is_promising());
-    if (policy_.mode == Mode::async) {
-      is_fit = is_recent(target, parts_.naming.max_lag) && !(is_leaving_ && feed.backlog() > 0);
-    } else if (policy_.has_members()) {
-      const bool holds_commits = voters_.memberships.size() == 1 && !is_changing_members_ &&
-                                 commit_ > 0 && voters_.counts_on(feed) &&
-                                 feed.complete_index() >= commit_;
-      is_fit = has_name(members, target.name()) && (was_named || holds_commits);
-    }
-    if (is_fit && !feed.is_filling() && !target.options().is_read_replica)
-      names.push_back(target.name());
-  }
-  return names;
-}
-
-asio::awaitable<void> Leader::keep_names(Context context) {
-  while (co_await changed_.wait_until(context, [this] { return wanted_names() != named_; })) {
-    const Names names = wanted_names();
-    named_.reset();
-    for (const std::string& name : names) {
-      if (!has_name(may_be_named_, name)) may_be_named_.push_back(name);
-    }
-    const Result<void> recorded = co_await parts_.naming.record(context, names);
-    if (recorded) named_ = may_be_named_ = names;
-    changed_.notify_all();
-    // The status shows the coordinator's error.
-    if (!recorded && !co_await context.sleep(kSuspicion)) break;
-  }
-}
-
-Task<void> Leader::name_only_complete_targets(const Context& context) {
-  is_leaving_ = true;
-  changed_.notify_all();
-  co_return co_await wait_until(context, [this] { return wanted_names() == named_; });
 }
 
 /// Notices the targets that stall, and changes the members.
@@ -501,8 +552,8 @@ asio::awaitable<void> Leader::supervise(Context context) {
     const Names members = policy_.has_members() ? voters_.wanted_members() : Names();
     const auto is_kept = [&members](const std::string& name) { return has_name(members, name); };
     if (policy_.has_members() && members != voters_.memberships.back().members &&
-        std::ranges::all_of(may_be_named_, is_kept)) {
-      is_changing_members_ = true;
+        std::ranges::all_of(roster_.may_be_named(), is_kept)) {
+      progress_.is_changing_members = true;
       format::EpochRecord record = record_;
       record.mutable_members()->Assign(members.begin(), members.end());
       const Result<void> changed =
@@ -510,7 +561,7 @@ asio::awaitable<void> Leader::supervise(Context context) {
             draft.put(record_row(std::string(kEpochKey), record.SerializeAsString()));
             return Result<void>();
           });
-      is_changing_members_ = false;
+      progress_.is_changing_members = false;
       if (changed) continue;
       std::ignore = co_await context.sleep(kSuspicion / 10);  // The primary's health shows why.
     }

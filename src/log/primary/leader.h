@@ -1,6 +1,6 @@
 #pragma once
 
-#include "log/primary/voters.h"
+#include "log/primary/roster.h"
 
 // The primary of one epoch: stages bodies in several stores concurrently, ships the entries to the
 // targets, and advances the commit position.
@@ -8,16 +8,6 @@ namespace godwit::log {
 
 /// How long a start or a stop waits for Leader::wait_for_replay.
 inline constexpr Duration kReplayPatience = std::chrono::seconds(10);
-
-/// With several nodes, a coordinator records the *named* targets, which may take over without an
-/// operator. A target is named only once the mode's promise holds for it, and the record of its
-/// removal precedes the first commit that breaks that promise.
-struct Naming {
-  Names named = {};  ///< at the start of the epoch
-  /// Null in a single process. After an error, the change may still take effect until the next.
-  std::function<Task<void>(const Context&, const Names&)> record = {};
-  Duration max_lag{};  ///< see FailoverConfig
-};
 
 /// The part of a group's status that only the primary knows.
 struct Replication {
@@ -32,6 +22,8 @@ struct Replication {
   std::optional<Error> refusal = {};  ///< of a write, for lack of targets or after a loss
   std::uint64_t degraded_writes = 0;
   std::optional<std::size_t> copies_written = {};  ///< see GroupStatus
+  std::string missing_target = {};                 ///< causes `refusal`
+  Duration refused_for{};
 };
 
 /// Thread safety: engine executor only; calls may run concurrently.
@@ -43,6 +35,7 @@ class Leader {
     std::vector<Peer*> targets;  ///< by priority
     FailureLog& failures;
     std::function<void()> on_superseded;  ///< A target has promised a later epoch.
+    SeatRecorder set_seat;
     Naming naming = {};
   };
   /// The first entry of an epoch, if nothing is undone, and the preceding position.
@@ -61,8 +54,12 @@ class Leader {
   [[nodiscard]] asio::awaitable<void> stop();
   /// Takes notice of any change of a member.
   void update();
+  /// Feeds `targets` from now on. Any other target stays only while commits or names depend on it,
+  /// as at a primary that has been replaced. REQUIRES: the epoch has begun with targets.
+  void set_targets(std::span<Peer* const> targets);
 
-  // `mode` can be stronger than the group's. A weaker one has no effect yet.
+  // `mode` can differ from the group's. A write in a weaker mode still commits in the log's order,
+  // and so waits for the earlier writes.
 
   /// Stages a new body of `key` at the primary, and at the targets that the commit will wait for.
   /// Errors, all not applied: those of Replica::stage; unavailable if too few targets are in sync.
@@ -83,40 +80,44 @@ class Leader {
   /// Waits for a moment, if a commit can soon confirm the entries that this epoch has inherited.
   [[nodiscard]] Task<void> wait_for_first_commit(const Context& context);
   /// Waits until `target` is filled, and lacks at most `max_backlog` entries or has the entry
-  /// `index`. Errors: also unavailable if the target is unavailable or has stalled.
+  /// `index`. Errors: also unavailable if the target is unavailable, has stalled or has left.
   [[nodiscard]] Task<void> wait_for(const Context& context, const Peer& target,
                                     std::uint64_t max_backlog = 0,
                                     std::uint64_t index = Journal::kEverything);
 
-  /// Waits until the reachable targets' diverged writes have been replayed, if that is automatic.
+  /// Waits until the writes at the reachable targets have been replayed, if that is automatic.
   [[nodiscard]] Task<void> wait_for_replay(const Context& context);
 
   /// Returns true if all targets have `change`, and have handed over their diverged writes.
   [[nodiscard]] bool is_known_everywhere(const Position& change) const;
   [[nodiscard]] Member& primary() const { return parts_.primary; }
   [[nodiscard]] const std::list<Feed>& feeds() const { return feeds_; }
-  [[nodiscard]] std::uint64_t commit() const { return commit_; }
-  [[nodiscard]] bool has_committed() const { return feeds_.empty() || commit_ > 0; }
+  [[nodiscard]] Roster& roster() { return roster_; }
+  /// Returns true if the epoch has begun without targets, and so cannot get any.
+  [[nodiscard]] bool is_alone() const { return first_ == Position(); }
+  [[nodiscard]] bool has_committed() const { return is_alone() || progress_.commit > 0; }
+  /// Returns the last entry that reads at the primary show. REQUIRES: `has_committed`.
+  [[nodiscard]] Position last_visible() const {
+    return {first_.epoch, std::min(progress_.commit, replica().journal().applied().end().index)};
+  }
   [[nodiscard]] const format::EpochRecord& record() const { return record_; }
   /// Returns the facts for a failover away from this primary.
   [[nodiscard]] LostPrimary as_lost() const;
-  /// Returns true if `target` lacks no acknowledged protection, and no entry that is more than
-  /// `max_lag` older than the last one.
-  [[nodiscard]] bool is_recent(const Peer& target, Duration max_lag) const;
   /// Returns the error with which a write would now be refused for lack of targets.
   [[nodiscard]] Result<void> check_targets(Mode mode) const { return voters_.check(mode); }
   /// Returns the error of the buckets that still refuse writes after a loss. A program that
   /// outlives the failover would otherwise refer to objects that are gone.
   [[nodiscard]] Result<void> check_loss() const;
   [[nodiscard]] Replication describe() const;
-  /// Removes the names of the targets that lack an entry. Errors: those of Naming::record.
-  [[nodiscard]] Task<void> name_only_complete_targets(const Context& context);
 
  private:
   enum class Replay : std::uint8_t { due, running, done };
 
   [[nodiscard]] Replica& replica() const { return *parts_.primary.replica(); }
+  Feed& add_feed(Peer& target, const Position& previous);
   void ship(const format::Entry& entry, std::span<StagedBody> bodies);
+  void advance_commit();
+  [[nodiscard]] std::uint64_t release_settings();
 
   [[nodiscard]] Task<std::uint64_t> commit_write(const Context& context, Decision decision,
                                                  std::vector<StagedBody> bodies, Mode mode);
@@ -133,8 +134,6 @@ class Leader {
 
   [[nodiscard]] asio::awaitable<void> supervise(Context context);
   [[nodiscard]] asio::awaitable<void> replay(Context context);
-  [[nodiscard]] Names wanted_names() const;
-  [[nodiscard]] asio::awaitable<void> keep_names(Context context);
 
   World& world_;
   const Parts parts_;
@@ -143,23 +142,26 @@ class Leader {
   Position first_;              ///< of the epoch
   MonoTime started_{};
   const MonoTime refuses_until_;
-  MonoTime last_shipped_{};
   mutable std::list<Feed> feeds_;
+  std::list<Feed> former_feeds_;  ///< may still be in use by a write
   Voters voters_{policy_, feeds_};
-  std::uint64_t commit_ = 0;
-  std::optional<Names> named_;  ///< absent while the record is being changed, and after an error
-  Names may_be_named_;
-  bool is_changing_members_ = false;
-  bool is_leaving_ = false;
+  LeaderProgress progress_;
+  std::map<std::uint64_t, std::size_t> weak_;  ///< format::Entry::needed_targets, by index
+  /// The changed records that an `async` failover could still undo, with the times of their
+  /// entries.
+  std::map<std::uint64_t, MonoTime> settings_;
   bool is_held_ = false;
   std::size_t writing_ = 0;  ///< see `count_write`
   std::size_t waiters_ = 0;  ///< for targets that no commit waits for
   std::size_t paced_ = 0;    ///< the writers in `pace`
   std::uint64_t degraded_writes_ = 0;
-  Replay replay_ = Replay::due;
+  mutable std::optional<MonoTime> refused_since_;  ///< when `describe` first saw the refusal
+  Replay replay_ = Replay::done;
   bool is_updating_ = false;
   CancelSource stop_;
+  const Context background_ = Context(world_).with_cancel(stop_.token());
   ConditionVariable changed_;
+  Roster roster_;
   TaskGroup loops_;
 };
 

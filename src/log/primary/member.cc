@@ -16,7 +16,7 @@ std::unexpected<Error> unavailable_store(const Peer& store) {
 }  // namespace
 
 Candidate candidate_of(const Peer& store, const std::optional<LogState>& log) {
-  Candidate candidate{store.name(), log.has_value(), store.is_paused()};
+  Candidate candidate{store.name(), log.has_value(), store.is_paused() || store.is_leaving};
   if (!log) return candidate;
   if (log->record) candidate.roles = {log->record->primary()};
   if (log->record && log->record->has_members())
@@ -32,10 +32,12 @@ Candidate candidate_of(const Peer& store, const std::optional<LogState>& log) {
 asio::awaitable<void> Member::run(Context context) {
   while (context.check()) {
     const MonoTime begun = world_.mono_now();
-    const bool was_open = replica_ != nullptr;
-    Result<void> checked = co_await (
-        was_open ? replica_->check_store(context, options_.check_timeout) : open_replica(context));
-    if (!context.check()) break;
+    const bool was_open = is_open_ && !sequel_;
+    check_ = CancelSource(context.cancel());
+    const Context until_sequel = context.with_cancel(check_.token());
+    Result<void> checked = co_await check(until_sequel);
+    if (!context.check() || (sequel_ == Sequel::leave && !is_open_)) break;
+    if (!until_sequel.check()) continue;
     if (checked && was_open) latency_ = world_.mono_now() - begun;
     if (!checked && failed_checks_ == 0) failing_since_ = begun;
     failed_checks_ = checked ? 0 : failed_checks_ + 1;
@@ -43,7 +45,7 @@ asio::awaitable<void> Member::run(Context context) {
     last_check_ = std::move(checked);
     for (Member* const other : group_.members()) {
       // This store may have the bodies that the others miss.
-      if (has_returned && other != this && other->replica_)
+      if (has_returned && other != this && other->is_open_)
         other->replica_->installer().retry_refusals();
     }
     notify();
@@ -51,6 +53,54 @@ asio::awaitable<void> Member::run(Context context) {
     if (!last_check_) pause = check_interval_ ? *check_interval_ / 4 : kRetryInterval;
     std::ignore = co_await is_due_.wait(context, world_.mono_now() + pause);
   }
+  if (sequel_ != Sequel::leave) co_return;
+  for (const std::string& subject : {name(), store().identity().url})
+    resources_.failures.forget(subject);
+  group_.on_change(*this);
+}
+
+/// Checks the open store, or else closes and opens it as far as that is wanted.
+Task<void> Member::check(const Context& context) {
+  if (is_open_ && !sequel_)
+    co_return co_await replica_->check_store(context, options_.check_timeout);
+  const Context limited = context.with_timeout(options_.check_timeout);
+  co_await close(limited);
+  if (sequel_ == Sequel::leave) co_return Result<void>();
+  if (sequel_ == Sequel::refill) {
+    if (MountPoint* const mount = store().mount_point()) mount->bind("");
+    Catalog catalog(world_, resources_.database);
+    const format::Manifest no_rows;
+    GODWIT_CO_CHECK(co_await catalog.begin_load(context, no_rows));
+  }
+  GODWIT_CO_CHECK(context.check());
+  sequel_.reset();
+  co_return co_await open_replica(context);
+}
+
+void Member::close_soon(Sequel sequel) {
+  sequel_ = sequel;
+  last_check_ = {};
+  check_.cancel();
+  check_soon();
+  notify();
+}
+
+asio::awaitable<void> Member::close(const Context& context) {
+  if (!is_open_) co_return;
+  const bool is_working = replica_->journal().fault() == nullptr && last_check_;
+  const Context limited = is_working ? context : context.with_timeout(kRetryInterval);
+  co_await follower_->stop();
+  // The next process continues from the log, so nothing is lost if the store fails now.
+  resources_.failures.report({"close the log", name()}, co_await replica_->close(limited));
+  is_open_ = false;
+}
+
+void Member::set_limits(const MemberOptions& options) {
+  options_.priority = options.priority;
+  options_.workers = options.workers;
+  options_.sync_timeout = options.sync_timeout;
+  options_.bandwidth = options.bandwidth;
+  if (follower_) follower_->set_bandwidth(options.bandwidth);
 }
 
 Task<void> Member::open_replica(const Context& context) {
@@ -58,7 +108,10 @@ Task<void> Member::open_replica(const Context& context) {
   if (std::ranges::any_of(group_.members(), &Member::is_displaced))
     co_return fail(Code::precondition_failed, "another process has opened the group for writing");
   resources_.others = group_.peers().size() > 1 ? this : nullptr;
-  GODWIT_CO_TRY(replica_, co_await Replica::open(context, resources_, options_.replica));
+  GODWIT_CO_TRY(auto opened, co_await Replica::open(context, resources_, options_.replica));
+  if (replica_) earlier_.emplace_back(std::move(replica_), std::move(follower_));
+  replica_ = std::move(opened);
+  is_open_ = true;
   const auto primary = [this]() -> Peer& { return *group_.peers().front(); };
   const auto on_change = [this] { notify(); };
   follower_ = std::make_unique<Follower>(
@@ -81,13 +134,15 @@ void Member::set_paused(bool is_paused) {
 }
 
 const Error* Member::fault() const {
-  if (const Error* const error = replica_ ? replica_->journal().fault() : nullptr) return error;
+  const Error* const error = is_open_ && !sequel_ ? replica_->journal().fault() : nullptr;
+  if (error != nullptr) return error;
   return last_check_ ? nullptr : &last_check_.error();
 }
 
 bool Member::is_readable() const {
   const Error* const error = fault();
-  return replica_ && !is_paused_ && (error == nullptr || error->code() == Code::no_space);
+  return is_open_ && !sequel_ && !is_paused_ &&
+         (error == nullptr || error->code() == Code::no_space);
 }
 
 bool Member::is_down_for(Duration time) const {
@@ -100,7 +155,7 @@ bool Member::is_filling() const { return replica_ && replica_->journal().notes()
 Health Member::health() const {
   if (is_opening()) return Health::unknown;
   if (fault() == nullptr) return Health::healthy;
-  const bool is_new = replica_ && replica_->journal().fault() == nullptr && !is_down_for({});
+  const bool is_new = is_open_ && replica_->journal().fault() == nullptr && !is_down_for({});
   return is_new ? Health::degraded : Health::unhealthy;
 }
 
@@ -133,7 +188,7 @@ StoreReport Member::report() const {
 }
 
 Task<LogState> Member::describe(const Context& context) {
-  if (!follower_) co_return unavailable_store(*this);
+  if (!is_open_) co_return unavailable_store(*this);
   co_return co_await follower_->describe(context);
 }
 
@@ -145,11 +200,29 @@ Task<GetResult> Member::open_body(const Context& context, const format::Body& bo
 
 Task<void> Member::keep_for_review(const Context& context, const format::Row& item) {
   if (!replica_) co_return fail(primary_has_moved());
+  // A body is in at most one row.
+  GODWIT_CO_TRY(const auto body, co_await replica_->catalog().locate(context, item.body().id()));
+  // The installer may be deleting an obsolete body, which can only return as a new one.
+  if (body && body->role() == format::Location::OBSOLETE)
+    co_return fail(Code::unavailable, "the primary is still deleting a body of the other store");
+  if (is_protection(item)) {
+    co_return co_await replica_->sequencer().submit(context, [&](Draft& draft) {
+      return tighten(draft, item, /*is_unused=*/!body, options_.tighten_bucket);
+    });
+  }
+  if (body) co_return Result<void>();
   co_return co_await replica_->sequencer().submit(context, [&item](Draft& draft) -> Result<void> {
     GODWIT_TRY(const OptionalRow existing, draft.rows.find(RowKey::of(item)));
-    if (!existing) draft.put(item);
+    GODWIT_TRY(const OptionalRow current, draft.rows.find({.key = item.key()}));
+    const bool is_replayed = current && current->body().id() == item.body().id();
+    if (!existing && !is_replayed) draft.put(item);
     return {};
   });
+}
+
+Task<OptionalRow> Member::find_cached(const Context& context, const RowKey& key) {
+  Catalog catalog(world_, resources_.database);
+  co_return co_await catalog.find(context, key);
 }
 
 Task<std::optional<LastEpoch>> Member::read_last_epoch() {

@@ -25,22 +25,36 @@ class Member final : public Peer, private OtherStores {
   Member(World& world, Group& group, Replica::Resources resources, MemberOptions options)
       : world_(world), group_(group), resources_(resources), options_(std::move(options)) {}
 
-  /// Opens and checks the store until `context` is cancelled.
+  /// Opens and checks the store until `context` is cancelled, or the store has left.
   [[nodiscard]] asio::awaitable<void> run(Context context);
+
+  enum class Sequel : std::uint8_t {
+    reopen,
+    refill,  ///< Forget the catalog and the store's disk, and then reopen.
+    leave
+  };
+  /// Has `run` close the replica, which stays usable as a closed one. REQUIRES: no leader has it.
+  void close_soon(Sequel sequel);
+  /// Closes the replica, if it is open. See Replica::close. REQUIRES: `run` has ended.
+  [[nodiscard]] asio::awaitable<void> close(const Context& context);
+  [[nodiscard]] bool is_open() const { return is_open_; }
+
+  /// Takes the priority and the limits of `options`.
+  void set_limits(const MemberOptions& options);
   /// Switches between frequent checks of the store and the configured interval.
   void set_check_interval(std::optional<Duration> interval);
   void set_paused(bool is_paused);
   void set_serves_reads(bool serves_reads) { serves_reads_ = serves_reads; }
 
   [[nodiscard]] Store& store() const { return resources_.store; }
-  /// Returns null until the store has been opened. The replica then lives as long as the member.
+  /// Returns null until the store has been opened. Each replica lives as long as the member.
   [[nodiscard]] Replica* replica() const { return replica_.get(); }
   /// REQUIRES: the store is open.
   [[nodiscard]] Follower& follower() const { return *follower_; }
 
   const MemberOptions& options() const override { return options_; }
   bool is_remote() const override { return false; }
-  bool is_opening() const override { return !replica_ && last_check_.has_value(); }
+  bool is_opening() const override { return (sequel_ || !is_open_) && last_check_.has_value(); }
   bool is_paused() const override { return is_paused_; }
   const Error* fault() const override;
   bool is_readable() const override;
@@ -58,11 +72,15 @@ class Member final : public Peer, private OtherStores {
   /// Returns true if the last three checks have failed, and the first was at least `time` ago.
   [[nodiscard]] bool is_down_for(Duration time) const;
   /// Returns true if another process has opened the store.
-  [[nodiscard]] bool is_displaced() const { return replica_ && replica_->run().error(); }
+  [[nodiscard]] bool is_displaced() const {
+    return is_open_ && !sequel_ && replica_->run().error();
+  }
   [[nodiscard]] bool is_filling() const;
 
-  // These calls use only the catalog's database, which survives a new catalog.
+  // These calls use only the catalog's database. The last epoch survives a new catalog.
 
+  /// Reads a row even if the store has not been opened.
+  [[nodiscard]] Task<OptionalRow> find_cached(const Context& context, const RowKey& key);
   [[nodiscard]] Task<std::optional<LastEpoch>> read_last_epoch();
   [[nodiscard]] Task<void> save_last_epoch(const LastEpoch& last);
 
@@ -73,15 +91,21 @@ class Member final : public Peer, private OtherStores {
   Task<void> add_review_item(const Context& context, const format::Row& item) override;
 
   [[nodiscard]] Task<void> open_replica(const Context& context);
+  [[nodiscard]] Task<void> check(const Context& context);
   [[nodiscard]] Health health() const;
   void notify();
 
   World& world_;
   Group& group_;
   Replica::Resources resources_;
-  const MemberOptions options_;
+  MemberOptions options_;
+  /// Calls in flight may still use these closed replicas.
+  std::vector<std::pair<std::unique_ptr<Replica>, std::unique_ptr<Follower>>> earlier_;
   std::unique_ptr<Replica> replica_;
   std::unique_ptr<Follower> follower_;
+  bool is_open_ = false;
+  std::optional<Sequel> sequel_;  ///< set until the replica is closed
+  CancelSource check_;
   Result<void> last_check_;
   int failed_checks_ = 0;
   MonoTime failing_since_{};

@@ -114,6 +114,7 @@ struct StoreReport {
   std::uint64_t copies = 0;                       ///< attempts to fetch a body
   Bytes bytes = 0;                                ///< of the bodies that have arrived
   ScrubStatus scrub;
+  bool reads_locally = false;  ///< see TargetStatus
 };
 
 /// The calls from a primary, or from a store that is about to be one, to a target.
@@ -141,14 +142,21 @@ class Target {
                                                  const Position& entry) = 0;
 };
 
+/// Returns the record of a bucket without the access that its `diverged` record has taken away.
+using RecordTightener = std::function<std::string(
+    const std::string& bucket, const std::string& record, const std::string& diverged)>;
+
 struct MemberOptions {
   ReplicaOptions replica;
   bool is_read_replica = false;
+  int priority = 1;          ///< see StoreConfig
+  std::size_t workers = 32;  ///< limits the concurrent fetches of a target
   Duration sync_timeout = std::chrono::seconds(30);
   Duration check_interval = std::chrono::seconds(30);  ///< of a working store
   Duration check_timeout = std::chrono::seconds(5);
   Duration scrub_interval{};                    ///< 0: never
   transfer::BandwidthTimetable bandwidth = {};  ///< limits the bodies that a target fetches
+  RecordTightener tighten_bucket = {};
 };
 
 /// One store of a group, which may be unreachable. Errors and thread safety: as for Target.
@@ -168,6 +176,8 @@ class Peer {
   [[nodiscard]] bool is_available() const {
     return !is_opening() && fault() == nullptr && !is_paused();
   }
+  /// Returns true if the store's node has missed a few heartbeats, which is not yet a `fault`.
+  [[nodiscard]] virtual bool is_silent() const { return false; }
   /// Returns true if a read is worth a try.
   [[nodiscard]] virtual bool is_readable() const = 0;
   /// Returns false if an operator has taken this target out of the read preferences.
@@ -188,9 +198,16 @@ class Peer {
   /// Calls Replica::open_body.
   [[nodiscard]] virtual Task<GetResult> open_body(const Context& context, const format::Body& body,
                                                   const std::optional<ByteRange>& range) = 0;
-  /// Appends the review item `item`, unless the item exists. Errors: those of Sequencer::submit.
+  /// Appends `item`, which is a review item or a result of `set_aside`, unless that would change
+  /// nothing. Errors: those of Sequencer::submit.
   [[nodiscard]] virtual Task<void> keep_for_review(const Context& context,
                                                    const format::Row& item) = 0;
+
+  // The store's ReplicaSet keeps these fields (README.md, "Changes of the stores").
+
+  /// The store may hold commits, so a succession has to consider the store, and may choose it.
+  bool has_seat = true;
+  bool is_leaving = false;  ///< The config no longer lists the store.
 };
 
 }  // namespace godwit::log

@@ -4,10 +4,12 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
 
+#include "godwit/merge.h"
 #include "godwit/types.h"
 
 // Which entries are committed. All functions are pure.
@@ -31,6 +33,9 @@ struct Policy {
   bool replays = false;    ///< The user accepts that stores diverge.
   /// How long the existing buckets refuse writes after a failover that may have lost some.
   Duration pause_after_loss{};
+  /// Decides about other programs' writes at the targets. Absent if no target submits any.
+  std::optional<ConflictPolicy> on_conflict = {};
+  Merger merger = {};  ///< for ConflictPolicy::merge
 
   /// A write that has waited for a target may have failed for its client, so is never replayed.
   [[nodiscard]] bool replays_writes() const { return replays && mode == Mode::async; }

@@ -7,6 +7,8 @@
 #include "log/decide/decide.h"
 #include "log/decide/history.h"
 #include "log/jump.h"
+#include "log/primary/conflict.h"
+#include "replica/format/bucket_record.h"
 
 namespace godwit::log {
 namespace {
@@ -64,7 +66,7 @@ Result<void> decide_replay(Draft& draft, const RowKey& key, bool may_replay) {
   // A bucket can refuse a write, for example one with a lock.
   const bool is_replayed = may_replay && bucket == item->value() && handover == Handover::replay &&
                            apply_write(draft, history, *item);
-  if (is_replayed || handover == Handover::drop) {
+  if (is_replayed || (handover == Handover::drop && is_set_aside(*item))) {
     draft.erase(key);
     return {};
   }
@@ -83,7 +85,13 @@ Task<Arrival> arrival_of(const Context& context, Replica& primary, const Row& it
   const auto& refusals = primary.installer().refusals();
   const auto refusal = refusals.find(item.key());
   const bool is_lost = refusal != refusals.end() && refusal->second.error.code() == Code::corrupted;
-  co_return is_lost ? Arrival::lost : Arrival::awaited;
+  // A target knows another program's object as a body only once it has applied the item.
+  constexpr Duration kPatience = std::chrono::minutes(1);
+  const Duration age = context.world().wall_now() - HybridTime{item.time()}.wall();
+  if (!is_lost) co_return Arrival::awaited;
+  if (is_set_aside(item) || age >= kPatience) co_return Arrival::lost;
+  primary.installer().revisit(item.key());
+  co_return Arrival::awaited;
 }
 
 }  // namespace
@@ -93,12 +101,19 @@ OptionalRow set_aside(const Row& row, const Divergence& divergence) {
   const format::Table table = row.table();
   if (table == format::RECORD && catalog::is_add_only(row.key()))
     return record_row(row.key(), row.value());
+  if (table == format::RECORD && is_protection(row) && !divergence.is_proven) return row;
   const bool is_write = table == format::DELETED || table == format::REVIEW ||
                         (row.has_body() && table != format::PART);
-  // A review item is no client's write, so a proof says nothing about the item.
-  const bool is_void = divergence.is_proven && table != format::REVIEW;
+  // A proof covers only the clients' writes in the group's mode.
+  const bool is_void = divergence.is_proven && table != format::REVIEW && !row.is_weak();
+  if (is_void || !is_write) return std::nullopt;
   // A moved row keeps the body's time, so an older body predates the diverged log.
-  if (is_void || !is_write || row.time() <= divergence.common.time()) return std::nullopt;
+  if (row.time() <= divergence.common.time()) {
+    if (!is_protection(row) || lock_of(row.attributes()) == ObjectLock()) return std::nullopt;
+    Row locked = row;
+    *locked.mutable_diverged_at() = to_message(divergence.common.end());
+    return locked;
+  }
   Row item = review_item(row);
   if (table == format::REVIEW) {
     item.set_subkey(row.subkey());
@@ -112,8 +127,47 @@ OptionalRow set_aside(const Row& row, const Divergence& divergence) {
   return item;
 }
 
+bool is_protection(const Row& item) {
+  if (item.table() == format::RECORD) return item.key().starts_with(replica::bucket_key(""));
+  return item.table() == format::OBJECT || item.table() == format::VERSION;
+}
+
+Result<void> tighten(Draft& draft, const Row& protection, bool is_unused,
+                     const RecordTightener& tighten_bucket) {
+  const std::string& key = protection.key();
+  if (protection.table() == format::RECORD) {
+    GODWIT_TRY(OptionalRow own, draft.rows.find(RowKey::of(protection)));
+    if (!own || !tighten_bucket ||
+        replica::incarnation_in(own->value()) != replica::incarnation_in(protection.value()))
+      return {};
+    const std::string bucket = key.substr(replica::bucket_key("").size());
+    Row record = record_row(key, tighten_bucket(bucket, own->value(), protection.value()));
+    record.mutable_attributes()->set_modified(own->attributes().modified());
+    if (record.value() != own->value()) draft.put(std::move(record));
+    return {};
+  }
+  const ObjectLock lock = lock_of(protection.attributes());
+  if (replica::check_removable(lock, {}, draft.now)) return {};
+  const std::string& id = protection.attributes().version_id();
+  GODWIT_TRY(OptionalRow version, draft.rows.find({.key = key}));
+  if (!version || version->attributes().version_id() != id) {
+    GODWIT_TRY(version, find_older_version(draft.rows, key, id));
+  }
+  if (!version) {
+    Row item = review_item(protection);
+    item.set_original_time(protection.time());
+    if (is_unused) draft.put(std::move(item));
+    return {};
+  }
+  const ObjectLock own = lock_of(version->attributes());
+  const ObjectLock stricter = replica::tightened_lock(own, lock, draft.now);
+  set_lock(*version->mutable_attributes(), stricter);
+  if (stricter != own) draft.put(*std::move(version));
+  return {};
+}
+
 Task<void> bind_to_buckets(const Context& context, Replica& writer, std::span<Row> items) {
-  const std::map<RowId, Row> unapplied = writer.journal().unapplied_rows();
+  const std::map<RowId, Row> unapplied = unapplied_rows(writer.journal());
   co_return co_await writer.catalog().read(context, [&](const CatalogRows& rows) -> Result<void> {
     const auto find = [&](const RowKey& key) -> Result<OptionalRow> {
       const auto later = unapplied.find({key.table, key.name()});
@@ -128,7 +182,7 @@ Task<void> bind_to_buckets(const Context& context, Replica& writer, std::span<Ro
   });
 }
 
-Task<bool> replay_set_aside(const Context& context, Replica& primary) {
+Task<bool> replay_set_aside(const Context& context, Replica& primary, const Policy& policy) {
   const std::string all_keys;
   std::vector<Row> items;
   for (RowKey after{format::REVIEW, ""};;) {
@@ -152,10 +206,15 @@ Task<bool> replay_set_aside(const Context& context, Replica& primary) {
     GODWIT_CO_TRY(const Arrival arrival, co_await arrival_of(context, primary, item));
     has_all_bodies &= arrival != Arrival::awaited;
     if (arrival == Arrival::lost) lost.push_back(&item);
+    if (arrival == Arrival::arrived && !is_set_aside(item)) {
+      GODWIT_CO_CHECK(co_await take_external_write(context, primary, policy, item));
+      continue;
+    }
     // A backup tool deletes an old backup only because it has written a new one.
     if (arrival != Arrival::arrived || (!item.has_body() && !has_all_bodies)) continue;
     const bool follows_loss = std::ranges::any_of(lost, [&item](const Row* put) {
-      return from_message(put->diverged_at()) == from_message(item.diverged_at());
+      return is_set_aside(*put) &&
+             from_message(put->diverged_at()) == from_message(item.diverged_at());
     });
     context.world().mark(item.has_body() ? "a put is replayed" : "a delete is replayed");
     GODWIT_CO_CHECK(co_await submit(item, item.has_body() || !follows_loss));

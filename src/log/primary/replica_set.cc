@@ -2,9 +2,34 @@
 
 #include <fmt/core.h>
 
+#include "log/decide/decide.h"
+
 namespace godwit::log {
 
 using namespace std::chrono_literals;
+
+Result<void> check_failover_limits(const FailoverConfig& limits, const FailoverCount& count,
+                                   WallTime now) {
+  const bool is_today = count.last >= std::chrono::floor<std::chrono::days>(now);
+  if ((is_today ? count.that_day : 0) >= limits.max_per_day)
+    return fail(Code::unavailable, "the group has had `max_per_day` failovers today");
+  if (limits.cooldown > Duration() && now - count.last < limits.cooldown)
+    return fail(Code::unavailable, "the last failover was less than `cooldown` ago");
+  return {};
+}
+
+Result<void> check_not_displaced(const std::list<Member>& stores) {
+  if (std::ranges::none_of(stores, &Member::is_displaced)) return {};
+  return fail(Error(Code::precondition_failed, "another process has opened the group for writing")
+                  .with(Outcome::not_applied)
+                  .with_hint("let only one process write, and connect the others to it"));
+}
+
+void log_seat(const FailureLog& log, const std::string& store, bool has_seat) {
+  log.sink().write(LogLevel::info,
+                   has_seat ? "a store has joined the group" : "a store has left the group",
+                   {{"store", store}});
+}
 
 ReplicaSet::ReplicaSet(World& world, std::span<const Setup> stores,
                        const ReplicaSetOptions& options, FailureLog& failures)
@@ -18,19 +43,19 @@ ReplicaSet::ReplicaSet(World& world, std::span<const Setup> stores,
                           each.options);
   }
   local_ = &members_.front();
+  home_ = local_->name();
 }
 
 Task<void> ReplicaSet::open_members(const Context& context) {
   // How long the other stores may take, once one has opened. Outlasts a claim's wait.
   constexpr Duration kOpeningPatience = kHandoverTime + 2s;
   for (Member& member : members_) loops_.spawn(member.run(background()));
-  const auto is_open = [](const Member& member) { return member.replica() != nullptr; };
   const auto has_tried_all = [this] { return std::ranges::none_of(members_, &Member::is_opening); };
   GODWIT_CO_CHECK(co_await changed_.wait_until(
-      context, [&] { return has_tried_all() || std::ranges::any_of(members_, is_open); }));
+      context, [&] { return has_tried_all() || std::ranges::any_of(members_, &Member::is_open); }));
   std::ignore = co_await changed_.wait_until(context.with_timeout(kOpeningPatience), has_tried_all);
-  if (std::ranges::none_of(members_, is_open)) co_return fail(*local_->fault());
-  if (!is_open(*local_)) local_ = &*std::ranges::find_if(members_, is_open);
+  if (std::ranges::none_of(members_, &Member::is_open)) co_return fail(*local_->fault());
+  if (!local_->is_open()) local_ = &*std::ranges::find_if(members_, &Member::is_open);
   co_return Result<void>();
 }
 
@@ -50,8 +75,35 @@ Result<Member*> ReplicaSet::find(const std::string& name) {
 
 Result<Member*> ReplicaSet::find_target(const std::string& name) {
   GODWIT_TRY(Member* const member, find(name));
-  if (member == local_ && has_primary()) return fail(Code::not_found, "the primary is no target");
-  return member;
+  if (member != local_ || !has_primary()) return member;
+  return fail(Error(Code::not_found, fmt::format("'{}' is the primary, not a target", name))
+                  .with_hint("run `godwit failover` or `godwit switchover` first"));
+}
+
+Task<std::uint64_t> ReplicaSet::check_replaceable(const Context& context, const std::string& name) {
+  GODWIT_CO_TRY(const Member* const member, find_target(name));
+  const Peer& primary = *peers().front();
+  // The store may have each body that the primary lacks, and all writes of a failed primary.
+  std::uint64_t at_risk = primary.report().holes;
+  if (!primary.is_available() && member->is_open()) {
+    const std::string all_keys;
+    GODWIT_CO_TRY(const catalog::Usage own,
+                  co_await member->replica()->catalog().usage(context, all_keys));
+    at_risk = static_cast<std::uint64_t>(own.objects);
+  }
+  if (at_risk == 0 || !member->is_available()) co_return at_risk;
+  co_return fail(
+      Error(Code::precondition_failed,
+            fmt::format("'{}' works, and no other available store holds {} of its writes", name,
+                        at_risk))
+          .with_hint("make the other stores available, and wait until they have caught up"));
+}
+
+Task<std::uint64_t> ReplicaSet::replace(const Context& context, const std::string& name) {
+  GODWIT_CO_TRY(const KeyLocks::Held turn, co_await turn_.acquire(context, {}));
+  GODWIT_CO_TRY(const std::uint64_t at_risk, co_await check_replaceable(context, name));
+  find(name).value()->close_soon(Member::Sequel::refill);
+  co_return at_risk;
 }
 
 std::optional<Replication> ReplicaSet::replication() const {
@@ -59,46 +111,80 @@ std::optional<Replication> ReplicaSet::replication() const {
 }
 
 bool ReplicaSet::is_current(const Member& member) const {
-  return member.replica() != nullptr &&
-         ((leader_ && &member == local_) || member.follower().is_current());
+  return member.is_open() && ((leader_ && &member == local_) || member.follower().is_current());
 }
 
-Result<void> ReplicaSet::check_not_displaced() const {
-  if (std::ranges::none_of(members_, &Member::is_displaced)) return {};
-  return fail(Error(Code::precondition_failed, "another process has opened the group for writing")
-                  .with(Outcome::not_applied)
-                  .with_hint("let only one process write, and connect the others to it"));
+Task<void> ReplicaSet::ask_to_move(const Context& context, const std::string& to,
+                                   const MoveOptions& options) {
+  const std::string& from = peers().front()->name();
+  if (!options_.may_move || from == to) co_return Result<void>();
+  co_return co_await options_.may_move(context, from, to, options);
 }
 
-/// `that_day` counts the failovers of the day of the `last` one.
-Result<void> ReplicaSet::check_failover_limits(WallTime last, std::uint32_t that_day) const {
-  const FailoverConfig& limits = options_.failover;
-  const WallTime now = world_.wall_now();
-  const bool is_today = last >= std::chrono::floor<std::chrono::days>(now);
-  if ((is_today ? that_day : 0) >= limits.max_per_day)
-    return fail(Code::unavailable, "the group has had `max_per_day` failovers today");
-  if (limits.cooldown > Duration() && now - last < limits.cooldown)
-    return fail(Code::unavailable, "the last failover was less than `cooldown` ago");
-  return {};
+std::string ReplicaSet::due_switchover(const GroupState& state, const std::string& wanted) {
+  const bool fails_back = wanted.empty() && options_.failover.failback == Failback::automatic &&
+                          state.member(home_).is_displaced && !state.failover_is_paused;
+  const std::string& to = fails_back ? home_ : wanted;
+  const bool is_ready = std::ranges::any_of(leader_->feeds(), [&to](const Feed& feed) {
+    return feed.target().name() == to && can_lead(feed);
+  });
+  const MonoTime now = world_.mono_now();
+  if (!is_ready) {
+    switchover_due_ = kNoDeadline;
+  } else if (switchover_due_ == kNoDeadline) {
+    switchover_due_ = now + (fails_back ? state.failbacks.wait(options_.failover.cooldown) : 0s);
+  }
+  return now < switchover_due_ ? "" : to;
+}
+
+std::vector<Incident> ReplicaSet::observe_incidents(const IncidentLog& log,
+                                                    IncidentWatch::Facts facts) {
+  if (!observers_.status) return {};
+  const GroupStatus status = observers_.status();
+  facts.has_commits =
+      leader_ && leader_->record().last_unproven() < status.epoch * kEpochsPerPrimary;
+  for (const auto& [epoch, count] : observers_.count_set_aside())
+    facts.set_aside[static_cast<std::uint32_t>(epoch / kEpochsPerPrimary)] += count;
+  return incidents_.observe(log, status, facts);
+}
+
+void ReplicaSet::describe_state(const GroupState& state, GroupStatus& status) const {
+  if (state.failovers.last != WallTime()) status.last_failover = state.failovers.last;
+  status.failover_is_paused = state.failover_is_paused;
+  status.incidents = incidents_.with_unrecorded(state.incidents);
+  if (options_.failover.failback == Failback::automatic && state.member(home_).is_displaced)
+    status.failback = {state.failbacks.wait(options_.failover.cooldown)};
+}
+
+void ReplicaSet::update_targets() {
+  if (!leader_ || leader_->is_alone()) return;
+  std::vector<Peer*> targets = peers();
+  std::erase(targets, local_);
+  leader_->set_targets(targets);
 }
 
 Task<Peer*> ReplicaSet::prepare_switchover(const Context& context, const MoveOptions& options) {
   constexpr std::uint64_t kNearlyCaughtUp = 100;
   const std::shared_ptr<Leader> leader = leader_;
   if (!leader) co_return fail(obstacle_.value_or(primary_has_moved()));
-  const auto feed = std::ranges::find_if(leader->feeds(), [&options](const Feed& each) {
-    if (each.target().options().is_read_replica) return false;
-    return options.to.empty() ? each.is_in_sync() && !each.is_filling()
-                              : each.target().name() == options.to;
-  });
-  if (feed == leader->feeds().end() && options.to.empty())
+  const Feed* feed = nullptr;
+  for (const Feed& each : leader->feeds()) {
+    const MemberOptions& store = each.target().options();
+    const bool fits = options.to.empty() ? can_lead(each) : each.target().name() == options.to;
+    if (fits && !store.is_read_replica &&
+        (feed == nullptr || store.priority < feed->target().options().priority))
+      feed = &each;
+  }
+  if (feed == nullptr && options.to.empty())
     co_return fail(Code::unavailable, "no target is in sync");
-  if (feed == leader->feeds().end())
+  if (feed == nullptr)
     co_return fail(Code::invalid_argument, fmt::format("'{}' cannot take over", options.to));
   Peer& target = feed->target();
   const Context approach = context.with_timeout(options.dry_run ? Duration() : options.patience);
   const Result<void> is_near = co_await leader->wait_for(approach, target, kNearlyCaughtUp);
-  if (feed->is_filling())
+  if (target.is_leaving)
+    co_return fail(Code::precondition_failed, fmt::format("'{}' is leaving", target.name()));
+  if (feed->is_filling() || !feed->status.is_counted)
     co_return fail(Code::unavailable, fmt::format("'{}' has no complete copy yet", target.name()));
   if (!target.is_available())
     co_return fail(Code::unavailable, fmt::format("'{}' is unavailable", target.name()));
@@ -120,7 +206,8 @@ Task<void> ReplicaSet::drain_into(const Context& context, const Peer& target) {
 }
 
 Task<void> ReplicaSet::begin_epoch(const Context& context, const Epoch& epoch,
-                                   const Succession& plan, std::uint32_t moves, Naming naming) {
+                                   const Succession& plan, std::uint32_t moves, Naming naming,
+                                   std::vector<format::Row> records) {
   Member& successor = *find(plan.successor).value();
   Replica& replica = *successor.replica();
   const Context limited = context.with_timeout(20s);
@@ -144,24 +231,32 @@ Task<void> ReplicaSet::begin_epoch(const Context& context, const Epoch& epoch,
   }
   record.set_moves(moves);
 
+  records.push_back(record_row(std::string(kEpochKey), record.SerializeAsString()));
   const Divergence undone{.is_proven = plan.is_proven, .replays = policy().replays_writes()};
-  GODWIT_CO_TRY(std::vector<Delivery> first,
-                co_await first_entry(limited, replica, epoch, record, undone));
+  GODWIT_CO_TRY(FirstEntry first,
+                co_await first_entry(limited, replica, epoch, std::move(records), undone));
   std::optional<Leader::Start> start;
-  if (is_restoring(first.back().entry))
+  if (is_restoring(first.pieces.back().entry))
     world_.mark("the first entry of an epoch undoes entries");
   else
-    start = {replica.journal().received().end(), first.back().entry};
-  GODWIT_CO_CHECK(co_await replica.journal().receive(limited, first));
+    start = {replica.journal().received().end(), first.pieces.back().entry};
+  // After a crash, the former primary must not continue alone below an entry that outranks it.
+  for (Member& member : members_)
+    GODWIT_CO_CHECK(co_await member.save_last_epoch({epoch, plan.successor}));
+  GODWIT_CO_CHECK(co_await replica.journal().receive(limited, first.pieces));
   GODWIT_CO_CHECK(co_await replica.journal().flush(limited));
   if (successor.is_filling() && start && start->previous == Position()) {
     format::Notes change;
     change.set_is_filling(false);  // No store has anything yet.
     GODWIT_CO_CHECK(replica.journal().note(change));
   }
-  for (Member& member : members_)
-    GODWIT_CO_CHECK(co_await member.save_last_epoch({epoch, plan.successor}));
-  co_return co_await lead(context, successor, std::move(record), start, std::move(naming));
+  GODWIT_CO_CHECK(co_await lead(context, successor, std::move(record), start, std::move(naming)));
+  // The former primary hands these over again if it returns.
+  for (const format::Row& protection : first.protections) {
+    failures_.report({"replay a protection", successor.name()},
+                     co_await successor.keep_for_review(limited, protection));
+  }
+  co_return Result<void>();
 }
 
 Task<void> ReplicaSet::lead(const Context& context, Member& primary, format::EpochRecord record,
@@ -175,11 +270,17 @@ Task<void> ReplicaSet::lead(const Context& context, Member& primary, format::Epo
     changed_.notify_all();
   };
   is_superseded_ = false;
-  Leader::Parts parts{primary, std::move(targets), failures_, on_superseded, std::move(naming)};
+  Leader::Parts parts{primary,
+                      std::move(targets),
+                      failures_,
+                      on_superseded,
+                      std::bind_front(&ReplicaSet::set_seat, this),
+                      std::move(naming)};
   auto leader = std::make_shared<Leader>(world_, std::move(parts), policy(), std::move(record));
   GODWIT_CO_CHECK(co_await leader->start(context, start));
   leader_ = std::move(leader);
   obstacle_.reset();
+  update_targets();
   replica().journal().observe_entries([this](const format::Entry& entry) {
     if (observers_.on_entry) observers_.on_entry(entry);
   });
@@ -235,15 +336,8 @@ asio::awaitable<void> ReplicaSet::close(const Context& context) {
   if (leader_ && local_->is_available() && leader_->check_targets(policy().mode))
     std::ignore = co_await replica().sequencer().drain(context.with_timeout(5s));
   co_await end_epoch();
-  const auto close = [&](Member& member) -> asio::awaitable<void> {
-    const Context limited = member.fault() == nullptr ? context : context.with_timeout(2s);
-    co_await member.follower().stop();
-    // The next process continues from the log, so nothing is lost if the store fails now.
-    failures_.report({"close the log", member.name()}, co_await member.replica()->close(limited));
-  };
-  for (Member& member : members_) {
-    if (member.replica() != nullptr) loops_.spawn(close(member));
-  }
+  for (Member& member : members_) loops_.spawn(member.close(context));
+  for (Member& member : former_members_) loops_.spawn(member.close(context));
   co_await loops_.join();
 }
 

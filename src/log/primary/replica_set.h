@@ -1,5 +1,7 @@
 #pragma once
 
+#include "coordination/coordinator.h"
+#include "coordination/incident_watch.h"
 #include "log/primary/leader.h"
 
 // The stores of a group, and the leader of the present epoch if this process has the primary.
@@ -10,10 +12,26 @@
 // exist, and undoes the rest in the epoch's first entry.
 namespace godwit::log {
 
+/// The epochs of the primary that GroupStatus::epoch counts have numbers from that count times this
+/// factor on. Logs thereby keep their order even if no coordinator has seen all epochs.
+inline constexpr std::uint64_t kEpochsPerPrimary = 1'000'000;
+
 struct ReplicaSetOptions {
   Policy policy;
   FailoverConfig failover = {};
+  Duration max_staleness{};  ///< see GroupSettings
+  /// Is asked before this process moves the primary, and prevents the move by failing.
+  std::function<Task<void>(const Context&, const std::string& from, const std::string& to,
+                           const MoveOptions&)>
+      may_move = {};
 };
+
+/// Fails if the earlier failovers, as in `count`, forbid an automatic one at `now`.
+[[nodiscard]] Result<void> check_failover_limits(const FailoverConfig& limits,
+                                                 const FailoverCount& count, WallTime now);
+/// Fails if another process has opened one of `stores` for writing.
+[[nodiscard]] Result<void> check_not_displaced(const std::list<Member>& stores);
+void log_seat(const FailureLog& log, const std::string& store, bool has_seat);
 
 /// Thread safety: engine executor only; calls may run concurrently.
 class ReplicaSet : public Member::Group {
@@ -28,6 +46,9 @@ class ReplicaSet : public Member::Group {
     std::function<void(const format::Entry&)> on_entry;  ///< The primary has applied the entry.
     std::function<void()> on_epoch;                      ///< Any row may have changed.
     std::function<void(const MoveReport&)> on_move;
+    std::function<GroupStatus()> status;
+    /// Returns IncidentWatch::Facts::set_aside, but by the epochs of the log.
+    std::function<std::map<std::uint64_t, std::uint64_t>()> count_set_aside;
   };
 
   /// Opens the stores. Waits for them only as long as that helps, so the set may start without a
@@ -79,6 +100,12 @@ class ReplicaSet : public Member::Group {
   [[nodiscard]] virtual Task<void> pause_failover(const Context& context, bool is_paused) = 0;
   [[nodiscard]] virtual Task<void> pause_target(const Context& context, const std::string& name,
                                                 bool is_paused) = 0;
+  /// These two calls are those of node::Targets, for a store of this process.
+  [[nodiscard]] Task<std::uint64_t> check_replaceable(const Context& context,
+                                                      const std::string& name);
+  [[nodiscard]] Task<std::uint64_t> replace(const Context& context, const std::string& name);
+  /// Changes the store to which an automatic failback returns.
+  void set_configured_primary(std::string store) { home_ = std::move(store); }
 
   /// Returns true if `member` has the rows of the present epoch.
   [[nodiscard]] bool is_current(const Member& member) const;
@@ -96,8 +123,22 @@ class ReplicaSet : public Member::Group {
   [[nodiscard]] Context background() const { return Context(world_).with_cancel(stop_.token()); }
   /// Starts the members, and waits until one is open. Errors: as for `start`.
   [[nodiscard]] Task<void> open_members(const Context& context);
-  [[nodiscard]] Result<void> check_not_displaced() const;
-  [[nodiscard]] Result<void> check_failover_limits(WallTime last, std::uint32_t that_day) const;
+  /// Calls ReplicaSetOptions::may_move.
+  [[nodiscard]] Task<void> ask_to_move(const Context& context, const std::string& to,
+                                       const MoveOptions& options);
+  /// Returns the target to which a primary in `state` should switch over now, or "". `wanted` takes
+  /// precedence over a failback. Call this at least once a second. REQUIRES: a leader exists.
+  [[nodiscard]] std::string due_switchover(const GroupState& state, const std::string& wanted);
+  /// Calls IncidentWatch::observe, and adds the status and the set-aside writes.
+  [[nodiscard]] std::vector<Incident> observe_incidents(const IncidentLog& log,
+                                                        IncidentWatch::Facts facts);
+  /// Sets the fields of `status` about failovers, failbacks and incidents.
+  void describe_state(const GroupState& state, GroupStatus& status) const;
+  /// See Leader::Parts.
+  [[nodiscard]] virtual Task<void> set_seat(const Context& context, const std::string& store,
+                                            bool has_seat) = 0;
+  /// Passes a change of `peers` to the leader, if any.
+  void update_targets();
 
   /// Returns the target of a switchover, once that has nearly caught up, or else why it has not.
   [[nodiscard]] Task<Peer*> prepare_switchover(const Context& context, const MoveOptions& options);
@@ -105,10 +146,11 @@ class ReplicaSet : public Member::Group {
   [[nodiscard]] Task<void> drain_into(const Context& context, const Peer& target);
 
   /// Appends the first entry of `epoch` at the successor of `plan`, and starts its leader. `moves`
-  /// counts the switchovers and failovers. REQUIRES: the successor has promised `epoch`.
+  /// counts the switchovers and failovers. The entry also writes `records`.
+  /// REQUIRES: the successor has promised `epoch`.
   [[nodiscard]] Task<void> begin_epoch(const Context& context, const Epoch& epoch,
-                                       const Succession& plan, std::uint32_t moves,
-                                       Naming naming = {});
+                                       const Succession& plan, std::uint32_t moves, Naming naming,
+                                       std::vector<format::Row> records = {});
   [[nodiscard]] Task<void> lead(const Context& context, Member& primary, format::EpochRecord record,
                                 const std::optional<Leader::Start>& start, Naming naming = {});
   [[nodiscard]] asio::awaitable<void> end_epoch();
@@ -118,7 +160,11 @@ class ReplicaSet : public Member::Group {
   FailureLog& failures_;
   Observers observers_;
   std::list<Member> members_;
+  std::list<Member> former_members_;  ///< have left, and may still be in use by a call
   Member* local_ = nullptr;
+  std::string home_;  ///< the configured primary
+  MonoTime switchover_due_ = kNoDeadline;
+  IncidentWatch incidents_;
   std::shared_ptr<Leader> leader_;
   bool is_superseded_ = false;  ///< A target has promised a later epoch than the leader's.
   bool is_moving_ = false;      ///< Writes wait.

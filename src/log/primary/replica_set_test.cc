@@ -43,17 +43,24 @@ class Group : public testing::Test {
   test::ProcessStore& view(const std::string& name) { return *views_.at(name); }
   void set_away(const std::string& name, bool is_away) { view(name).conditions.is_dead = is_away; }
 
+  ReplicaSet::Setup connect(const std::string& name) {
+    views_[name] = &all_views_.emplace_back(world, store(name), tasks);
+    databases_.push_back(engine_.open(fmt::format("{}{}", name, disk), {}).value());
+    const ReplicaOptions replica{.group = "g",
+                                 .store = name,
+                                 .installer = {.submits_changes = policy.on_conflict.has_value()},
+                                 .max_inline_size = kInlineSize,
+                                 .reserve_size = 10};
+    return {view(name), *databases_.back(), {replica}};
+  }
+
   void start(std::initializer_list<const char*> names, const std::string& away = "") {
     std::vector<ReplicaSet::Setup> setups;
     for (const char* const name : names) {
-      views_[name] = &all_views_.emplace_back(world, store(name), tasks);
+      setups.push_back(connect(name));
       set_away(name, name == away);
-      databases_.push_back(engine_.open(fmt::format("{}{}", name, disk), {}).value());
-      const ReplicaOptions replica{
-          .group = "g", .store = name, .max_inline_size = kInlineSize, .reserve_size = 10};
-      setups.push_back({view(name), *databases_.back(), {replica}});
     }
-    set = std::make_unique<LocalSet>(world, setups, ReplicaSetOptions{policy}, failures_);
+    set = std::make_unique<LocalSet>(world, setups, ReplicaSetOptions{policy, failover}, failures_);
     finish(set->start(context)).value();
   }
 
@@ -64,7 +71,8 @@ class Group : public testing::Test {
     databases_.clear();
   }
 
-  Task<void> put(std::string key, std::string content, bool is_streamed = false) {
+  Task<void> put(std::string key, std::string content, bool is_streamed = false,
+                 std::optional<Mode> mode = {}) {
     GODWIT_CO_TRY(const auto leader, co_await set->leader(context));
     ViewBody stream(as_bytes(content));
     transfer::PrefetchedBody bytes{.begun = content, .is_whole = true};
@@ -72,7 +80,7 @@ class Group : public testing::Test {
     const Metadata none;
     std::vector<StagedBody> bodies;
     GODWIT_CO_TRY(StagedBody staged,
-                  co_await leader->stage(context, key, none, bytes, policy.mode));
+                  co_await leader->stage(context, key, none, bytes, mode.value_or(policy.mode)));
     format::Row row;
     *row.mutable_body() = staged.body;
     bodies.push_back(std::move(staged));
@@ -81,7 +89,8 @@ class Group : public testing::Test {
       GODWIT_CHECK(history.put(row));
       return {};
     };
-    GODWIT_CO_CHECK(co_await leader->write(context, decision, std::move(bodies), policy.mode));
+    GODWIT_CO_CHECK(
+        co_await leader->write(context, decision, std::move(bodies), mode.value_or(policy.mode)));
     co_return Result<void>();
   }
 
@@ -144,7 +153,8 @@ class Group : public testing::Test {
   TaskGroup tasks{world.executor()};
   Policy policy{.mode = Mode::semi_sync};
   int disk = 0;  ///< A new number gives the next process empty catalogs.
-  std::unique_ptr<ReplicaSet> set;
+  FailoverConfig failover;
+  std::unique_ptr<LocalSet> set;
 
  private:
   std::map<std::string, std::unique_ptr<Store>> stores_;
@@ -423,6 +433,235 @@ TEST_F(Group, a_switchover_and_the_loss_of_all_catalogs_lose_nothing) {
   sleep(3min);
   EXPECT_EQ(objects("a").size(), 20);
   EXPECT_EQ(objects("a").at("k0"), "at b");
+  EXPECT_THAT(review(), IsEmpty());
+}
+
+TEST_F(Group, a_write_in_a_weaker_mode_needs_no_target_and_is_set_aside_by_a_failover) {
+  start({"a", "b", "c"});
+  ASSERT_TRUE(finish(put("k", "safe")));
+  sleep(5s);
+  for (const char* const name : {"b", "c"}) set_away(name, true);
+  sleep(1min);
+  EXPECT_EQ(finish(put("k", "refused")).error().outcome(), Outcome::not_applied);
+  ASSERT_TRUE(finish(put("k", "weak", /*is_streamed=*/false, Mode::async)));
+  EXPECT_EQ(read({.key = "k"}), "weak");
+  kill();
+  start({"a", "b", "c"}, /*away=*/"a");
+  ASSERT_TRUE(finish(put("k2", "later")));
+  set_away("a", false);
+  sleep(1min);
+  EXPECT_EQ(read({.key = "k"}), "safe");
+  EXPECT_THAT(review(), ElementsAre(Pair("k", "weak")));
+}
+
+TEST(SetAside, keeps_a_write_in_a_weaker_mode_despite_a_proof) {
+  format::Row row;
+  row.set_table(format::OBJECT);
+  row.set_time(1);
+  row.mutable_body()->set_id("id");
+  EXPECT_FALSE(set_aside(row, {.is_proven = true}));
+  row.set_is_weak(true);
+  EXPECT_TRUE(set_aside(row, {.is_proven = true}));
+}
+
+TEST_F(Group, a_returning_store_restores_its_legal_hold_or_else_the_locked_version) {
+  policy.mode = Mode::async;
+  start({"a", "b"});
+  for (const char* const key : {"k1", "k2"}) ASSERT_TRUE(finish(put(key, "evidence")));
+  sleep(5s);
+  set_away("b", true);
+  const auto hold = [](Draft& draft) -> Result<void> {
+    for (const char* const key : {"k1", "k2"}) {
+      GODWIT_TRY(OptionalRow row, draft.rows.find({.key = key}));
+      row->mutable_attributes()->set_legal_hold(true);
+      draft.put(*row);
+    }
+    return {};
+  };
+  ASSERT_TRUE(finish(set->replica().write(context, hold)));
+  kill();
+  start({"a", "b"}, /*away=*/"a");
+  ASSERT_TRUE(finish(set->move_primary(context, {.kind = MoveKind::failover})));
+  ASSERT_TRUE(finish(remove("k2")));
+  set_away("a", false);
+  sleep(3min);
+  const OptionalRow row = finish(set->replica().catalog().find(context, {.key = "k1"})).value();
+  EXPECT_TRUE(row->attributes().legal_hold());
+  EXPECT_THAT(review(), ElementsAre(Pair("k2", "evidence")));
+}
+
+TEST_F(Group, a_single_store_gets_a_target_that_can_take_over) {
+  policy.mode = Mode::sync;
+  start({"a"});
+  ASSERT_TRUE(finish(put("k1", kLarge + "alone")));
+  ASSERT_TRUE(finish(set->add(context, connect("b"))));
+  ASSERT_TRUE(finish(put("k2", "together")));
+  sleep(10s);
+  set_away("a", true);
+  sleep(1min);
+  EXPECT_EQ(set->local().name(), "b");
+  EXPECT_EQ(read({.key = "k1"}), kLarge + "alone");
+  EXPECT_EQ(read({.key = "k2"}), "together");
+}
+
+TEST_F(Group, an_incomplete_new_target_does_not_prevent_a_failover) {
+  start({"a", "b"});
+  ASSERT_TRUE(finish(put("k", kLarge + "old")));
+  const ReplicaSet::Setup added = connect("c");
+  view("c").conditions = {.put_delay = 1h, .slow_prefix = "k"};
+  ASSERT_TRUE(finish(set->add(context, added)));
+  ASSERT_TRUE(finish(put("j", "new")));
+  sleep(10s);
+  set_away("a", true);
+  sleep(1min);
+  EXPECT_EQ(set->local().name(), "b");
+  EXPECT_EQ(read({.key = "j"}), "new");
+  view("c").conditions = {};
+}
+
+TEST_F(Group, a_target_leaves_only_once_another_one_holds_its_commits) {
+  start({"a", "b", "c"});
+  sleep(5s);
+  set_away("b", true);
+  ASSERT_TRUE(finish(put("k", "at a and c")));
+  set_away("c", true);
+  sleep(1min);
+  EXPECT_EQ(finish(set->remove(context, "c")).error().code(), Code::precondition_failed);
+  set_away("b", false);
+  ASSERT_TRUE(finish(set->remove(context, "c")));
+  EXPECT_EQ(set->retire("b").error().code(), Code::invalid_argument);
+  set_away("a", true);
+  sleep(1min);
+  EXPECT_EQ(set->local().name(), "b");
+  EXPECT_EQ(read({.key = "k"}), "at a and c");
+}
+
+TEST_F(Group, an_emptied_target_is_refilled_once_an_operator_has_replaced_it) {
+  start({"a", "b"});
+  ASSERT_TRUE(finish(put("k", "kept")));
+  sleep(5s);
+  kill();
+  erase_all("b", "");
+  start({"a", "b"});
+  sleep(1min);
+  EXPECT_THAT(objects("b"), IsEmpty());
+  EXPECT_EQ(finish(set->replace(context, "b")), 0);
+  sleep(1min);
+  EXPECT_THAT(objects("b"), ElementsAre(Pair("k", "kept")));
+  EXPECT_TRUE(finish(put("k", "again")));
+}
+
+TEST_F(Group, a_pause_outlasts_the_process_and_its_disk) {
+  start({"a", "b", "c"});
+  ASSERT_TRUE(finish(set->pause_target(context, "c", true)));
+  sleep(5s);
+  kill();
+  ++disk;
+  start({"a", "b", "c"});
+  EXPECT_TRUE(set->find("c").value()->is_paused());
+}
+
+TEST_F(Group, a_paused_target_does_not_replace_a_primary_that_has_committed_without_it) {
+  policy.mode = Mode::sync;
+  start({"a", "b", "c"});
+  sleep(5s);
+  for (const char* const name : {"b", "c"})
+    ASSERT_TRUE(finish(set->pause_target(context, name, true)));
+  ASSERT_TRUE(finish(put("k", "only at a")));
+  kill();
+  start({"a", "b", "c"}, /*away=*/"a");
+  EXPECT_FALSE(finish(put("k", "would replace it")));
+  EXPECT_FALSE(finish(set->await_readable(context)));
+
+  for (const char* const name : {"b", "c"})
+    ASSERT_TRUE(finish(set->pause_target(context, name, false)));
+  sleep(5s);
+  EXPECT_TRUE(finish(put("k", "with the operator's consent")));
+}
+
+TEST_F(Group, the_configured_primary_takes_over_again_after_the_cooldown) {
+  failover.failback = Failback::automatic;
+  failover.cooldown = 5min;
+  start({"a", "b", "c"});
+  sleep(5s);
+  set_away("a", true);
+  sleep(1min);
+  set_away("a", false);
+  sleep(4min);
+  EXPECT_EQ(set->local().name(), "b");
+  sleep(2min);
+  EXPECT_EQ(set->local().name(), "a");
+}
+
+TEST_F(Group, a_displaced_process_opens_the_stores_again_once_they_are_free) {
+  start({"a", "b"});
+  ASSERT_TRUE(finish(put("k", "first")));
+  std::unique_ptr<LocalSet> other = std::move(set);
+  ++disk;
+  start({"a", "b"});
+  ASSERT_TRUE(finish(put("k", "second")));
+  std::swap(set, other);
+  sleep(1min);
+  EXPECT_FALSE(finish(put("k", "too early")));
+  ASSERT_TRUE(world.run(other->close(context)));
+  sleep(2s);
+  ASSERT_TRUE(finish(put("k2", "third")));
+  sleep(5s);
+  EXPECT_THAT(objects("b"), ElementsAre(Pair("k", "second"), Pair("k2", "third")));
+}
+
+/// The regions "a" and "b" each take a write of one key, and "b" does so from another program.
+struct Conflict {
+  ConflictPolicy policy;
+  std::string order;  ///< of the writes
+  std::string current;
+  Objects review;
+
+  friend std::ostream& operator<<(std::ostream& out, const Conflict& conflict) {
+    return out << to_string(conflict.policy) << ' ' << conflict.order;
+  }
+};
+
+class Conflicts : public Group, public testing::WithParamInterface<Conflict> {};
+
+TEST_P(Conflicts, end_as_the_policy_says) {
+  policy = {.mode = Mode::async, .on_conflict = GetParam().policy};
+  policy.merger = [](const MergeInput& input) { return input.ours.body + input.theirs.body; };
+  start({"a", "b"});
+  sleep(5s);
+  ASSERT_TRUE(finish(set->pause_target(context, "b", true)));
+  for (const char region : GetParam().order) {
+    region == 'a' ? finish(put("k", "a")).value() : plant("b", "k", "b");
+    sleep(2s);
+  }
+  ASSERT_TRUE(finish(set->pause_target(context, "b", false)));
+  sleep(1min);
+  for (const char* const name : {"a", "b"})
+    EXPECT_THAT(objects(name), ElementsAre(Pair("k", GetParam().current)));
+  EXPECT_EQ(review(), GetParam().review);
+}
+
+INSTANTIATE_TEST_SUITE_P(
+    Policies, Conflicts,
+    testing::Values(Conflict{ConflictPolicy::last_write_wins, "ab", "b", {{"k", "a"}}},
+                    Conflict{ConflictPolicy::last_write_wins, "ba", "a", {{"k", "b"}}},
+                    Conflict{ConflictPolicy::first_write_wins, "ab", "a", {{"k", "b"}}},
+                    Conflict{ConflictPolicy::first_write_wins, "ba", "b", {{"k", "a"}}},
+                    Conflict{ConflictPolicy::primary_wins, "ab", "a", {{"k", "b"}}},
+                    Conflict{ConflictPolicy::manual, "ab", "b", {{"k", "a"}}},
+                    Conflict{ConflictPolicy::merge, "ab", "ab", {}}));
+
+TEST_F(Group, another_programs_write_at_a_target_takes_effect_if_it_conflicts_with_none) {
+  policy = {.mode = Mode::async, .on_conflict = ConflictPolicy::first_write_wins};
+  start({"a", "b"});
+  ASSERT_TRUE(finish(put("k", "old")));
+  sleep(5s);
+  plant("b", "k", "newer");
+  EXPECT_EQ(finish(set->find("b").value()->replica()->installer().inspect(context, "k")),
+            ExternalChange::written);
+  sleep(1min);
+  for (const char* const name : {"a", "b"})
+    EXPECT_THAT(objects(name), ElementsAre(Pair("k", "newer")));
   EXPECT_THAT(review(), IsEmpty());
 }
 

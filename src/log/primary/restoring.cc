@@ -56,7 +56,7 @@ std::vector<Delivery> in_pieces(const format::Entry& header, RowMap rows) {
 
 Task<std::optional<format::EpochRecord>> read_record(const Context& context, Replica& replica) {
   const RowKey key{format::RECORD, std::string(kEpochKey)};
-  const auto unapplied = replica.journal().unapplied_rows();
+  const auto unapplied = unapplied_rows(replica.journal());
   GODWIT_CO_TRY(OptionalRow row, co_await replica.catalog().find(context, key));
   if (const auto later = unapplied.find({key.table, key.name()}); later != unapplied.end())
     row = later->second;
@@ -95,9 +95,7 @@ Task<Differences> compare_rows(const Context& context, Replica& primary, Target&
 }
 
 RowComparer::RowComparer(Replica& target, std::uint64_t last_unproven)
-    : target_(target),
-      last_unproven_(last_unproven),
-      unapplied_(target.journal().unapplied_rows()) {
+    : target_(target), last_unproven_(last_unproven), unapplied_(unapplied_rows(target.journal())) {
   for (const format::Row& row : target.journal().awaited_rows()) awaited_.insert(row.body().id());
 }
 
@@ -176,19 +174,20 @@ std::vector<Delivery> jump_to(const EpochEnds& history, RowMap changes) {
   return pieces;
 }
 
-Task<std::vector<Delivery>> first_entry(const Context& context, Replica& successor,
-                                        const Epoch& epoch, const format::EpochRecord& record,
-                                        Divergence divergence) {
+Task<FirstEntry> first_entry(const Context& context, Replica& successor, const Epoch& epoch,
+                             std::vector<format::Row> records, Divergence divergence) {
   const Journal& journal = successor.journal();
-  const RowMap unapplied = journal.unapplied_rows();
+  const RowMap unapplied = unapplied_rows(journal);
   GODWIT_CO_TRY(RowMap rows, co_await applied_values(context, successor.catalog(), unapplied));
   divergence.common = journal.applied().common_with(journal.received());
   std::vector<format::Row> added;
+  std::vector<format::Row> protections;
   for (const auto& [id, row] : unapplied) {
-    if (OptionalRow kept = set_aside(row, divergence)) added.push_back(*std::move(kept));
+    OptionalRow kept = set_aside(row, divergence);
+    if (kept) (is_protection(*kept) ? protections : added).push_back(*std::move(kept));
   }
   GODWIT_CO_CHECK(co_await bind_to_buckets(context, successor, added));
-  added.push_back(record_row(std::string(kEpochKey), record.SerializeAsString()));
+  std::ranges::move(records, std::back_inserter(added));
   for (format::Row& row : added) {
     GODWIT_CO_TRY(const auto body, co_await successor.catalog().locate(context, row.body().id()));
     const bool is_in_use = body && body->role() != format::Location::OBSOLETE;
@@ -201,7 +200,7 @@ Task<std::vector<Delivery>> first_entry(const Context& context, Replica& success
   *header.mutable_position() = to_message({epoch, journal.received().end().index + 1});
   HybridClock clock({}, {std::max(journal.received().time(), journal.applied().time())});
   header.set_time(clock.tick(context.world().wall_now()).value);
-  co_return in_pieces(header, std::move(rows));
+  co_return FirstEntry{in_pieces(header, std::move(rows)), std::move(protections)};
 }
 
 }  // namespace godwit::log

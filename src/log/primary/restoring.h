@@ -53,12 +53,16 @@ class RowComparer {
 /// Returns the pieces of the jump that makes `changes`, and ends at the end of `history`.
 [[nodiscard]] std::vector<Delivery> jump_to(const EpochEnds& history, RowMap changes);
 
-/// Returns the pieces of the first entry of `epoch`. That entry writes `record`, undoes the
-/// unapplied entries of `successor`, and sets their writes aside as `divergence` says, apart from
-/// the common point. REQUIRES: the journal has been flushed. Errors: the catalog's.
-[[nodiscard]] Task<std::vector<Delivery>> first_entry(const Context& context, Replica& successor,
-                                                      const Epoch& epoch,
-                                                      const format::EpochRecord& record,
-                                                      Divergence divergence);
+struct FirstEntry {
+  std::vector<Delivery> pieces;
+  std::vector<format::Row> protections;  ///< are undone, and should be replayed
+};
+
+/// Returns the first entry of `epoch`. That entry writes `records`, undoes the unapplied entries of
+/// `successor`, and sets their writes aside as `divergence` says, apart from the common point.
+/// REQUIRES: the journal has been flushed. Errors: the catalog's.
+[[nodiscard]] Task<FirstEntry> first_entry(const Context& context, Replica& successor,
+                                           const Epoch& epoch, std::vector<format::Row> records,
+                                           Divergence divergence);
 
 }  // namespace godwit::log

@@ -107,13 +107,21 @@ Result<Succession> plan_opening(const Policy& policy, Stores stores,
   // A primary that has lost its log may have had later writes, like an unreachable store.
   const bool has_lost_log = !is_new && former != nullptr && !former->has_log();
   const bool has_reached_all = std::ranges::all_of(stores, &Candidate::is_reached);
-  plan.is_proven = has_reached_all && !has_lost_log;
+  // Without `last`, any store that lacks a log may have been the primary of a later epoch.
+  const bool knows_former = is_new || last || std::ranges::all_of(stores, &Candidate::has_log);
+  plan.is_proven = has_reached_all && !has_lost_log && knows_former;
   plan.is_loss = has_lost_log && policy.may_commit_alone();
   const auto may_continue = [&] {
     if (!can_commit(policy, stores, roles.members)) return false;
     if (is_new) return !last;
     if (!has_primary && !policy.fails_over) return false;
     if (policy.has_quorum()) return meets_every_quorum(policy, stores);
+    // A log can show a member that lacks bodies, or whose addition has never committed. The absent
+    // stores must therefore be too few to have committed a write.
+    const auto absent = std::ranges::count_if(
+        stores, [](const Candidate& store) { return !store.can_vouch() && !store.is_paused; });
+    if (!policy.may_commit_alone() && std::cmp_greater(absent, policy.min_sync_replicas))
+      return false;
     if (has_primary && (is_own || !policy.fails_over)) return true;
     if (policy.mode == Mode::async) return policy.replays;
     // A later epoch may have other members. Only an operator's pause lets the primary of a `sync`
@@ -160,8 +168,9 @@ Result<Succession> plan_failover(const Policy& policy, Stores all, const LostPri
                   .is_former_lost = true,
                   .is_failover = true};
   const bool has_all = lost.commit != Position() && best.complete >= lost.commit;
-  plan.is_proven = has_all || (is_safe && policy.mode != Mode::async);
-  plan.is_loss = !plan.is_proven;
+  plan.is_loss = !has_all && (!is_safe || policy.mode == Mode::async);
+  // A quorum that has made no promise can still commit writes that the new epoch would outrank.
+  plan.is_proven = !plan.is_loss && (is_safe || !policy.has_quorum());
   plan.members = first_members(policy, stores, plan, lost.members, /*drops_unreached=*/true);
   return plan;
 }
@@ -180,12 +189,15 @@ Result<Succession> plan_appointed(const Policy& policy, Stores stores,
                           : policy.has_members() && std::ranges::any_of(targets, [&](auto& each) {
                               return each.can_vouch() && has_name(appointment.named, each.name);
                             });
+  // A store may have been emptied since the move.
+  const bool has_moved_commits =
+      is_vouched || (policy.has_quorum() ? meets_every_quorum(policy, stores) : own.has_log());
   const auto has_commits = [&] {
     if (is_new) return appointment.last_epoch == 0;
     if (best.received.epoch.number > appointment.last_epoch) return false;  // The record is lost.
     if (policy.mode == Mode::async || is_vouched) return true;
     if (!appointment.has_moved) return own.received.epoch.number == appointment.last_epoch;
-    return policy.has_quorum() ? meets_every_quorum(policy, stores) : own.has_log();
+    return has_moved_commits;
   };
   if (!has_reached_all && !appointment.is_forced && !has_commits())
     return too_few_stores("an unreachable store may have later writes");
@@ -199,8 +211,13 @@ Result<Succession> plan_appointed(const Policy& policy, Stores stores,
       has_reached_all && std::ranges::all_of(stores, [&](const auto& store) {
         return store.can_vouch() || (!appointment.has_moved && store.name != own.name);
       });
-  plan.is_proven = is_new || has_all_logs ||
-                   (appointment.has_moved ? !appointment.may_lack_commits : is_vouched);
+  // After a forced move, the former primary can still commit with the unreachable stores.
+  const bool is_exact = !appointment.may_lack_commits && !appointment.is_forced;
+  if (is_new)
+    plan.is_proven = has_reached_all || appointment.last_epoch == 0;
+  else
+    plan.is_proven =
+        has_all_logs || (appointment.has_moved ? is_exact && has_moved_commits : is_vouched);
   plan.is_loss = !plan.is_proven && (appointment.has_moved || !own.has_log());
   plan.members = first_members(policy, stores, plan, named, policy.degrades);
   return plan;

@@ -8,10 +8,10 @@ using testing::ElementsAre;
 using testing::IsEmpty;
 
 constexpr Epoch kEpoch{3, 7};
-constexpr Policy kQuorum{.mode = Mode::semi_sync};
-constexpr Policy kDegrade{.mode = Mode::semi_sync, .degrades = true};
-constexpr Policy kSync{.mode = Mode::sync};
-constexpr Policy kAsync{.mode = Mode::async};
+const Policy kQuorum{.mode = Mode::semi_sync};
+const Policy kDegrade{.mode = Mode::semi_sync, .degrades = true};
+const Policy kSync{.mode = Mode::sync};
+const Policy kAsync{.mode = Mode::async};
 
 /// Returns the stores "a", "b" and "c" with logs of these lengths, in which "a" is the primary. A
 /// negative length stands for an unreachable store.
@@ -74,6 +74,26 @@ TEST(Opening, begins_no_epoch_that_cannot_commit) {
   EXPECT_TRUE(plan_opening(kSync, half, LastEpoch{kEpoch, "a"}));
 }
 
+TEST(Opening, in_sync_mode_leaves_out_too_few_stores_to_commit) {
+  EXPECT_FALSE(plan_opening(kSync, stores({-1, 5, -1}, Names{"b"}), {}));
+  EXPECT_FALSE(plan_opening(kSync, stores({-1, 5, 0}, Names{"b"}), {}));
+  EXPECT_FALSE(plan_opening(kSync, stores({5, -1, -1}, Names()), LastEpoch{kEpoch, "a"}));
+  EXPECT_TRUE(plan_opening(kSync, stores({-1, 5, 4}, Names{"b"}), {}));
+}
+
+TEST(Opening, has_no_proof_if_an_emptied_store_may_have_been_the_primary) {
+  EXPECT_FALSE(plan_opening(kDegrade, stores({5, 0}, Names{"b"}), {})->is_proven);
+  EXPECT_TRUE(
+      plan_opening(kDegrade, stores({5, 0}, Names{"b"}), LastEpoch{kEpoch, "a"})->is_proven);
+}
+
+TEST(Failover, has_no_proof_while_the_other_stores_are_a_quorum) {
+  const Succession plan =
+      plan_failover(kQuorum, stores({5, 5, -1}), {"a", {kEpoch, 5}}, /*is_forced=*/true).value();
+  EXPECT_FALSE(plan.is_proven);
+  EXPECT_FALSE(plan.is_loss);
+}
+
 TEST(Failover, to_a_stale_target_begins_at_a_member) {
   const LostPrimary lost{"a", {kEpoch, 5}, Names{"c"}};
   const Succession plan = plan_failover(kDegrade, stores({5, 5, 5, 2}), lost, true, "d").value();
@@ -132,6 +152,20 @@ TEST(Appointed, needs_a_targets_word_if_its_log_lacks_the_last_epoch) {
   EXPECT_FALSE(plan_appointed(kDegrade, stores({5, -1}), {"a", {"b"}, 4}));
   EXPECT_FALSE(plan_appointed(kDegrade, stores({5, -1}), {"a", {"b"}, 3})->is_proven);
   EXPECT_TRUE(plan_appointed(kDegrade, stores({5, 5, -1}), {"a", {"b"}, 4})->is_proven);
+}
+
+TEST(Appointed, has_no_proof_from_a_forced_move) {
+  Appointment appointment{"b", {}, 3, /*has_moved=*/true};
+  EXPECT_TRUE(plan_appointed(kSync, stores({-1, 5, -1}), appointment)->is_proven);
+  appointment.is_forced = true;
+  EXPECT_FALSE(plan_appointed(kSync, stores({-1, 5, -1}), appointment)->is_proven);
+}
+
+TEST(Appointed, has_no_proof_if_it_has_been_emptied_since_the_move) {
+  Appointment appointment{"b", {}, 3, /*has_moved=*/true};
+  EXPECT_FALSE(plan_appointed(kDegrade, stores({0, 0, 4}), appointment)->is_proven);
+  appointment.is_forced = true;
+  EXPECT_FALSE(plan_appointed(kDegrade, stores({-1, 0, -1}), appointment)->is_proven);
 }
 
 }  // namespace godwit::log::succession_test

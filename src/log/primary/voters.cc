@@ -3,11 +3,19 @@
 #include <fmt/core.h>
 
 namespace godwit::log {
+namespace {
+
+bool has_vote(const Feed& feed) {
+  return feed.status.is_counted && !feed.target().options().is_read_replica;
+}
+
+}  // namespace
 
 std::uint64_t Voters::find_commit(std::uint64_t own) const {
   Completion targets;
   for (const Feed& feed : feeds_) {
-    if (!feed.target().options().is_read_replica)
+    // A member stays one until an entry says otherwise.
+    if (has_vote(feed) || !policy_.has_quorum())
       targets[feed.target().name()] = feed.complete_index();
   }
   if (policy_.has_quorum()) return std::min(own, quorum_index(targets, policy_.min_sync_replicas));
@@ -15,21 +23,42 @@ std::uint64_t Voters::find_commit(std::uint64_t own) const {
 }
 
 bool Voters::counts_on(const Feed& feed) const {
-  if (feed.target().options().is_read_replica) return false;
-  return policy_.has_quorum() || has_name(memberships.back().members, feed.target().name());
+  return policy_.has_quorum() ? has_vote(feed)
+                              : has_name(memberships.back().members, feed.target().name());
 }
 
 Feed& Voters::feed_of(const std::string& name) const {
-  return *std::ranges::find(feeds_, name, [](const Feed& feed) { return feed.target().name(); });
+  const auto feed =
+      std::ranges::find(feeds_, name, [](const Feed& each) { return each.target().name(); });
+  GODWIT_ASSERT(feed != feeds_.end());
+  return *feed;
 }
 
-std::vector<Feed*> Voters::all() const {
+bool Voters::is_member(const std::string& target) const {
+  return std::ranges::any_of(
+      memberships, [&target](const Membership& each) { return has_name(each.members, target); });
+}
+
+std::vector<Feed*> Voters::expected() const {
   std::vector<Feed*> found;
   for (Feed& feed : feeds_) {
     const Peer& target = feed.target();
-    if (!target.options().is_read_replica && !target.is_paused()) found.push_back(&feed);
+    if (!target.options().is_read_replica && !target.is_paused() &&
+        (feed.status.is_counted || !target.is_leaving))
+      found.push_back(&feed);
   }
   return found;
+}
+
+std::vector<Feed*> Voters::all() const {
+  std::vector<Feed*> found = expected();
+  std::erase_if(found, [](const Feed* feed) { return !has_vote(*feed); });
+  return found;
+}
+
+std::size_t Voters::room() const {
+  if (policy_.mode != Mode::sync) return policy_.min_sync_replicas;
+  return static_cast<std::size_t>(std::ranges::count_if(feeds_, has_vote));
 }
 
 Need Voters::need_of(Mode mode) const {
@@ -45,7 +74,9 @@ Need Voters::need_of(Mode mode) const {
   need.count = policy_.has_quorum() ? policy_.min_sync_replicas : need.feeds.size();
   // A failover drops the former primary from the members, but only `degrade` permits a lone copy.
   if (policy_.has_members() && !policy_.degrades && need.count < policy_.min_sync_replicas)
-    need.count = std::max(need.count, std::min(policy_.min_sync_replicas, all().size()));
+    need.count = std::max(need.count, std::min(policy_.min_sync_replicas, expected().size()));
+  if (is_stronger(policy_.mode, mode))
+    need.count = std::min(need.count, mode == Mode::async ? 0 : policy_.min_sync_replicas);
   return need;
 }
 
@@ -63,7 +94,7 @@ Result<void> Voters::check(Mode mode) const {
   const Need need = need_of(mode);
   std::size_t promising = count_feeds(need.feeds, &Feed::is_promising);
   if (need.feeds.size() < need.count) {  // A target becomes a member once it has caught up.
-    promising = count_feeds(all(), &Feed::is_promising);
+    promising = count_feeds(expected(), &Feed::is_promising);
   }
   // With `degrade`, and after a pause, the members are about to change.
   const bool will_change = !is_stronger(mode, policy_.mode) && policy_.has_members() &&
@@ -80,9 +111,8 @@ Result<void> Voters::check(Mode mode) const {
 Names Voters::wanted_members() const {
   const Names& present = memberships.back().members;
   const auto is_spare = [&present](const Feed& feed) {
-    const Peer& target = feed.target();
-    return feed.is_in_sync() && !target.options().is_read_replica &&
-           !has_name(present, target.name());
+    return feed.is_in_sync() && has_vote(feed) && !has_name(present, feed.target().name()) &&
+           !feed.keeps_making_holes();
   };
   const bool can_exchange = std::ranges::any_of(feeds_, [&](const Feed& feed) {
     return policy_.mode != Mode::sync && is_spare(feed) && feed.backlog() == 0;
@@ -92,12 +122,47 @@ Names Voters::wanted_members() const {
     const Feed& feed = feed_of(name);
     const bool has_failed = !feed.is_promising() || feed.is_distrusted() ||
                             (can_exchange && feed.is_stuck_for(kSuspicion));
-    if (!feed.target().is_paused() && !(policy_.degrades && has_failed)) members.push_back(name);
+    if (has_vote(feed) && !feed.target().is_paused() && !(policy_.degrades && has_failed))
+      members.push_back(name);
   }
   for (const Feed& feed : feeds_) {
     if (members.size() < room() && is_spare(feed)) members.push_back(feed.target().name());
   }
   return members;
+}
+
+bool Voters::requires_always(const Feed& feed) const {
+  return policy_.mode != Mode::async && counts_on(feed) &&
+         std::cmp_less_equal(std::ranges::count_if(feeds_, has_vote), room());
+}
+
+bool Voters::should_give_way(const Feed& feed) const {
+  if (policy_.mode != Mode::semi_sync || !feed.target().is_silent()) return false;
+  const auto responds = [](const Feed* each) {
+    return each->is_in_sync() && !each->target().is_silent();
+  };
+  return count_feeds(all(), responds) >= policy_.min_sync_replicas;
+}
+
+// An incomplete store vouches for nothing, so its seat could only prevent a failover.
+bool Voters::may_count(const Feed& feed) const {
+  const bool lacks_targets = policy_.mode != Mode::async &&
+                             count_feeds(all(), &Feed::is_promising) < policy_.min_sync_replicas;
+  return !feed.target().is_leaving && feed.is_in_sync() && (!feed.is_filling() || lacks_targets);
+}
+
+bool Voters::can_do_without(const Feed& feed) const {
+  if (policy_.mode == Mode::async || !has_vote(feed) || !feed.is_promising()) return true;
+  std::vector<Feed*> staying = expected();
+  std::erase_if(staying, [](const Feed* each) { return each->target().is_leaving; });
+  const auto is_ready = [](const Feed* each) {
+    return has_vote(*each) && each->is_in_sync() && !each->is_filling() &&
+           !each->keeps_making_holes();
+  };
+  const std::size_t needed = policy_.has_quorum()
+                                 ? policy_.min_sync_replicas
+                                 : std::min(policy_.min_sync_replicas, staying.size());
+  return count_feeds(staying, is_ready) >= needed;
 }
 
 }  // namespace godwit::log

@@ -5,8 +5,8 @@
 #include <optional>
 #include <string>
 
-#include "node/core/failover_commands.h"
 #include "node/core/membership.h"
+#include "node/interface/failover_commands.h"
 #include "node/interface/open_group.h"
 #include "repair/jobs.h"
 
@@ -41,5 +41,11 @@ struct Core : GroupResources {
 [[nodiscard]] std::unique_ptr<Archive> archive_of(Core& core);
 [[nodiscard]] std::unique_ptr<OtherNodes> other_nodes_of(Core& core);
 [[nodiscard]] std::unique_ptr<Shutdown> shutdown_of(Core& core);
+
+[[nodiscard]] inline FailoverCommands::Parts command_parts_of(group::Group& stores) {
+  return {stores.events(), stores.replicas().failures(), [&stores](const std::string& store) {
+            return stores.replicas().find(store).has_value();
+          }};
+}
 
 }  // namespace godwit::node

@@ -89,7 +89,7 @@ Task<void> open_replicas(const Context& context, Core& core, const GroupConfig& 
   }
   primary::PrimaryReplicaOptions roles =
       primary_options_of(config, plan, core.hosting, *core.links);
-  core.commands.emplace(core.background, config, plan.data_dir, *core.stores);
+  core.commands.emplace(core.background, config, plan.data_dir, command_parts_of(*core.stores));
   if (!config.failover.before_command.empty())
     roles.may_move = std::bind_front(&FailoverCommands::run_before, &*core.commands);
   auto find_epoch = [&] { return core.world.disk().stat(plan.data_dir + "/coordinator"); };
@@ -165,13 +165,34 @@ class CoreGroup final : public OpenGroup {
 
 /// Returns true if a test has selected the log, and the log can serve the group already.
 bool runs_on_log(const GroupConfig& config, const GroupResources& resources) {
-  std::set<std::string> nodes;
-  for (const StoreConfig& store : config.stores) nodes.insert(store.node);
   return config.topology == Topology::primary_replica &&
-         (nodes.size() == 1 || nodes.size() == config.stores.size()) &&
+         (config.remote_stores().empty() || has_one_store_per_node(config)) &&
          resources.hosting.shard.count == 1 && resources.hosting.tenure == nullptr &&
          resources.hosting.owners == nullptr &&
          read_test_hook(resources.world, TestHook::core) == "log";
+}
+
+Task<LogGroupSetup::Member> open_log_store(GroupResources resources, std::string data_dir,
+                                           std::string group, Context context, StoreConfig config,
+                                           LogGroupSetup::Occasion occasion) {
+  using Occasion = LogGroupSetup::Occasion;
+  World& world = resources.world;
+  GODWIT_CO_TRY(Member member, member_of(config));
+  if (occasion == Occasion::addition)
+    GODWIT_CO_CHECK(co_await resources.opener.check_location(member));
+  // The log has each row. Only the encoding of an object is in that object's metadata alone.
+  if (StoreSpec spec = member.spec; spec.scheme == "file") {
+    GODWIT_CO_TRY(const auto coding, coding::take_coding(spec));
+    if (!coding) member.spec.options.try_emplace("metadata_copies", "no");
+  }
+  const CatalogHome home = home_of(world, data_dir, group, member, resources.hosting);
+  GODWIT_CO_TRY(std::unique_ptr<Store> store, resources.opener.open(member));
+  resources.catalogs.place(home);
+  // Create a store's directory only at the first open. Later, its absence means a lost disk.
+  const auto has_catalog = [&] { return world.disk().stat(home.directory).has_value(); };
+  if (occasion == Occasion::addition || !co_await run_blocking(world, has_catalog))
+    co_await resources.opener.try_create(context, member, *store);
+  co_return LogGroupSetup::Member{std::move(store), home.directory};
 }
 
 Task<std::unique_ptr<OpenGroup>> open_on_log(const Context& context, const GroupConfig& config,
@@ -179,7 +200,12 @@ Task<std::unique_ptr<OpenGroup>> open_on_log(const Context& context, const Group
   World& world = resources.world;
   GODWIT_CO_CHECK(
       co_await run_blocking(world, [&] { return prepare_data_dir(world.disk(), plan); }));
-  LogGroupSetup setup{.engine = resources.catalogs, .log = resources.log};
+  LogGroupSetup setup{
+      .open_store = std::bind_front(open_log_store, resources, plan.data_dir, config.name),
+      .engine = resources.catalogs,
+      .log = resources.log,
+      .background = resources.background,
+      .data_dir = plan.data_dir};
   if (const std::optional<std::string> pause = read_test_hook(world, TestHook::loss_pause)) {
     GODWIT_CO_TRY(setup.tuning.pause_after_loss, parse_duration(*pause));
   }
@@ -192,21 +218,6 @@ Task<std::unique_ptr<OpenGroup>> open_on_log(const Context& context, const Group
     setup.nodes.emplace(*coordinator, std::move(shared),
                         log::Transports{resources.to_nodes, resources.for_forwarding},
                         resources.hosting.listen, std::move(port));
-  }
-  for (Member member : plan.members) {
-    // The log has each row. Only the encoding of an object is in that object's metadata alone.
-    if (StoreSpec spec = member.spec; spec.scheme == "file") {
-      GODWIT_CO_TRY(const auto coding, coding::take_coding(spec));
-      if (!coding) member.spec.options.try_emplace("metadata_copies", "no");
-    }
-    const CatalogHome home = home_of(world, plan.data_dir, config.name, member, resources.hosting);
-    GODWIT_CO_TRY(std::unique_ptr<Store> store, resources.opener.open(member));
-    resources.catalogs.place(home);
-    // Create a store's directory only at the first open. Later, its absence means a lost disk.
-    if (!co_await run_blocking(world,
-                               [&] { return world.disk().stat(home.directory).has_value(); }))
-      co_await resources.opener.try_create(context, member, *store);
-    setup.members[member.name] = {std::move(store), home.directory};
   }
   co_return co_await open_log_group(context, config, std::move(setup));
 }

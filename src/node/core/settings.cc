@@ -19,7 +19,7 @@ group::TargetRole role_of(const StoreConfig& target) {
 peers::NodeInfo node_info_of(const GroupConfig& config, const Plan& plan) {
   peers::NodeInfo node{.store = plan.members.front().name};
   node.settings = {{"topology", std::string(to_string(config.topology))},
-                   {"conflict_resolution", std::string(to_string(config.conflict_resolution))}};
+                   {"conflict_resolution", std::string(to_string(config.conflict_policy()))}};
   if (config.conflict_resolution == ConflictPolicy::merge) node.settings["merger"] = config.merger;
   // Nodes must agree on this setting, or one node would delete old versions that another keeps.
   node.settings["keep_versions"] = format_duration(config.keep_versions);
@@ -80,7 +80,7 @@ Result<group::GroupOptions> group_options_of(const GroupConfig& config, const Pl
                               .on_insufficient_acks = config.on_insufficient_acks,
                               .diverged_writes = config.diverged_writes,
                               .min_sync_replicas = config.min_sync_replicas,
-                              .policy = config.conflict_resolution,
+                              .policy = config.conflict_policy(),
                               .late_write_window = config.late_write_window,
                               .max_clock_drift = config.max_clock_drift,
                               .health_check_interval = config.health_check_interval,

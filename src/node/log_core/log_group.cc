@@ -1,52 +1,23 @@
 #include "node/log_core/log_group.h"
 
-#include "log/primary/local_set.h"
+#include "crdt/merge.h"
+#include "node/interface/failover_commands.h"
 #include "node/log_core/log_archive.h"
+#include "node/log_core/log_targets.h"
 #include "node/log_core/log_upkeep.h"
 
 namespace godwit::node {
 namespace {
 
-std::unexpected<Error> not_built() {
-  return fail(Code::unsupported, "a group on the log does not have this operation yet");
-}
-
-template <class T = void>
-Task<T> refuse() {
-  co_return not_built();
-}
-
-class LogRoles final : public Targets, public Failover, public OtherNodes {
+class LogFailover final : public Failover {
  public:
-  using Name = const std::string&;
-
-  explicit LogRoles(log::ReplicaSet& stores) : stores_(stores) {}
-
-  Task<void> pause(const Context& context, Name target) override {
-    return stores_.pause_target(context, target, true);
-  }
-  Task<void> resume(const Context& context, Name target) override {
-    return stores_.pause_target(context, target, false);
-  }
-  Result<void> set_workers(Name, std::size_t) override { return not_built(); }
-  Result<void> set_remote(const GroupConfig&) override { return not_built(); }
-  Result<void> set_reads_suspended(Name target, bool is_suspended) override {
-    GODWIT_TRY(log::Member* const member, stores_.find_target(target));
-    member->set_serves_reads(!is_suspended);
-    return {};
-  }
-  Task<void> add(const Context&, const StoreConfig&) override { return refuse(); }
-  Task<void> remove(const Context&, Name) override { return refuse(); }
-  Result<void> retire(Name) override { return not_built(); }
-  Result<void> check_successor(Name, Name) const override { return not_built(); }
-  Task<std::uint64_t> check_replaceable(const Context&, Name) override {
-    return refuse<std::uint64_t>();
-  }
-  Task<std::uint64_t> replace(const Context&, Name) override { return refuse<std::uint64_t>(); }
-  void set_role(const StoreConfig&) override {}
+  LogFailover(log::ReplicaSet& stores, FailoverCommands& commands)
+      : stores_(stores), commands_(commands) {}
 
   Task<MoveReport> move_primary(const Context& context, const MoveOptions& options) override {
-    return stores_.move_primary(context, options);
+    GODWIT_CO_TRY(MoveReport report, co_await stores_.move_primary(context, options));
+    if (!options.dry_run) GODWIT_CO_CHECK(co_await commands_.await_after(context, report));
+    co_return report;
   }
   Task<void> pause_failover(const Context& context) override {
     return stores_.pause_failover(context, true);
@@ -54,19 +25,26 @@ class LogRoles final : public Targets, public Failover, public OtherNodes {
   Task<void> resume_failover(const Context& context) override {
     return stores_.pause_failover(context, false);
   }
-  void set_configured_primary(Name) override {}
+  void set_configured_primary(const std::string& store) override {
+    stores_.set_configured_primary(store);
+  }
 
+ private:
+  log::ReplicaSet& stores_;
+  FailoverCommands& commands_;
+};
+
+class NoOtherNodes final : public OtherNodes {
+ public:
   bool empty() const override { return true; }
   std::vector<NodeVersion> versions() const override { return {}; }
   Result<void> renew(const NodeLink&) override { return {}; }
   std::map<std::string, SecretIds> exchange_secret_ids(const SecretIds&) override { return {}; }
   void set_handler(Handler) override {}
-  Task<std::string> send(const Context&, Name, const http::Envelope&, const std::string&) override {
-    return refuse<std::string>();
+  Task<std::string> send(const Context&, const std::string&, const http::Envelope&,
+                         const std::string&) override {
+    co_return fail(Code::not_found, "the group has no other node");
   }
-
- private:
-  log::ReplicaSet& stores_;
 };
 
 /// Every acknowledged write is in the log, so a stop waits only for the targets and the installs.
@@ -121,66 +99,63 @@ class LogShutdown final : public Shutdown {
   bool has_finished_ = false;
 };
 
-log::MemberOptions options_of(const GroupConfig& config, const StoreConfig& store,
-                              const Capabilities& capabilities, const LogTuning& tuning) {
-  // A service checks its own disks, and may bill every byte that is read.
-  const Duration scrub_interval = std::chrono::days(capabilities.no_late_writes ? 30 : 0);
-  return {
-      .replica = {.group = config.name,
-                  .store = store.name,
-                  .region = store.region,
-                  .installer = {.late_write_window = config.late_write_window},
-                  .max_inline_size = tuning.max_inline_size,
-                  .segments_per_checkpoint = tuning.segments_per_checkpoint,
-                  .reserve_size = tuning.reserve_size},
-      .is_read_replica = store.is_read_replica,
-      .sync_timeout = store.sync_timeout > Duration() ? store.sync_timeout : std::chrono::days(365),
-      .check_interval = config.health_check_interval,
-      .check_timeout = config.health_check_timeout,
-      .scrub_interval = config.scrub_interval.value_or(scrub_interval),
-      .bandwidth = transfer::BandwidthTimetable::parse(store.bandwidth)
-                       .value_or(transfer::BandwidthTimetable())};
-}
-
-log::GroupOptions options_of(const GroupConfig& config, const LogTuning& tuning) {
-  const log::Policy policy{.mode = config.mode,
-                           .min_sync_replicas = config.min_sync_replicas,
-                           .degrades = config.on_insufficient_acks == OnInsufficientAcks::degrade,
-                           .fails_over = config.failover.automatic,
-                           .replays = config.diverged_writes == DivergedWrites::replay,
-                           .pause_after_loss = tuning.pause_after_loss};
-  return {.stores = {policy, config.failover},
-          .read_preference = config.read_preference,
-          .region = config.region,
-          .detection = config.detection,
-          // Only a daemon sheds overload.
-          .waits_for_installs = !config.sheds_overload || config.detection.others_write,
-          .keep_versions = config.keep_versions,
-          .review_retention = config.conflict_retention};
+Result<log::GroupOptions> options_of(const GroupConfig& config, const LogTuning& tuning) {
+  log::Policy policy{.mode = config.mode,
+                     .min_sync_replicas = config.min_sync_replicas,
+                     .degrades = config.on_insufficient_acks == OnInsufficientAcks::degrade,
+                     .fails_over = config.failover.automatic,
+                     .replays = config.diverged_writes == DivergedWrites::replay,
+                     .pause_after_loss = tuning.pause_after_loss};
+  if (config.conflict_resolution || config.detection.others_write)
+    policy.on_conflict = config.conflict_policy();
+  if (policy.on_conflict == ConflictPolicy::merge) {
+    Mergers mergers;
+    for (const auto& [name, merger] : config.mergers) GODWIT_CHECK(mergers.add(name, merger));
+    GODWIT_TRY(const AnnotatedMerger merger, mergers.find(config.merger));
+    policy.merger = [merger](const MergeInput& input) -> Result<std::string> {
+      GODWIT_TRY(MergeSide merged, merger(input));
+      return std::move(merged.body);
+    };
+  }
+  const bool keeps_losers = config.conflict_resolution == ConflictPolicy::manual;
+  return log::GroupOptions{
+      .stores = {policy, config.failover, config.max_staleness},
+      .read_preference = config.read_preference,
+      .region = config.region,
+      .detection = config.detection,
+      // Only a daemon sheds overload.
+      .waits_for_installs = !config.sheds_overload || config.detection.others_write,
+      .keep_versions = config.keep_versions,
+      .review_retention = keeps_losers ? Duration() : config.conflict_retention};
 }
 
 class LogGroup final : public OpenGroup {
  public:
-  LogGroup(World& world, LogGroupSetup setup)
-      : world_(world), setup_(std::move(setup)), failures_(world, setup_.log) {}
+  LogGroup(World& world, GroupConfig config, LogGroupSetup setup)
+      : world_(world),
+        config_(std::move(config)),
+        setup_(std::move(setup)),
+        failures_(world, setup_.log),
+        events_(world),
+        commands_(setup_.background, config_, setup_.data_dir,
+                  {events_, failures_, [this](const std::string& store) {
+                     return group_->stores().find(store).has_value();
+                   }}) {}
 
-  Task<void> open(const Context& context, const GroupConfig& config) {
+  Task<void> open(const Context& context) {
     std::vector<log::ReplicaSet::Setup> stores;
-    for (const StoreConfig& store : by_priority(config)) {
+    for (const StoreConfig& store : by_priority(config_)) {
       if (!store.node.empty()) continue;
-      const LogGroupSetup::Member& member = setup_.members.at(store.name);
-      const auto open_catalog = [&] { return setup_.engine.open(member.catalog_directory, {}); };
-      GODWIT_CO_TRY(databases_.emplace_back(), co_await run_blocking(world_, open_catalog));
-      stores.push_back({*member.store, *databases_.back(),
-                        options_of(config, store, member.store->capabilities(), setup_.tuning)});
+      GODWIT_CO_TRY(log::ReplicaSet::Setup opened,
+                    co_await stores_.open(context, store, LogGroupSetup::Occasion::start));
+      stores.push_back(std::move(opened));
     }
-    const log::GroupOptions options = options_of(config, setup_.tuning);
+    GODWIT_CO_TRY(log::GroupOptions options, options_of(config_, setup_.tuning));
+    if (!config_.failover.before_command.empty())
+      options.stores.may_move = std::bind_front(&FailoverCommands::run_before, &commands_);
     std::optional<log::Cluster> cluster;
     if (setup_.nodes) {
-      const auto describe = [&](const StoreConfig& store) {
-        return options_of(config, store, {}, {});
-      };
-      GODWIT_CO_TRY(log::Cluster others, cluster_of(config, *setup_.nodes, describe));
+      GODWIT_CO_TRY(log::Cluster others, cluster_of(config_, *setup_.nodes));
       cluster.emplace(std::move(others));
     }
     const auto make_set = [&](auto own) -> std::unique_ptr<log::ReplicaSet> {
@@ -189,9 +164,11 @@ class LogGroup final : public OpenGroup {
                                             failures_);
     };
     GODWIT_CO_TRY(group_, co_await log::PrimaryGroup::open(context, std::move(stores), make_set,
-                                                           options, failures_));
-    if (cluster) nodes_.emplace(*group_, dynamic_cast<log::NodeSet&>(group_->stores()), config);
-    roles_.emplace(group_->stores());
+                                                           options, failures_, events_));
+    if (cluster) nodes_.emplace(*group_, dynamic_cast<log::NodeSet&>(group_->stores()), config_);
+    targets_ = targets_of(*group_, stores_, config_, setup_.nodes ? &*setup_.nodes : nullptr);
+    failover_.emplace(group_->stores(), commands_);
+    commands_.start(objects());
     upkeep_ = upkeep_of(*group_);
     archive_ = archive_of(*group_);
     shutdown_.emplace(*group_, nodes_ ? &*nodes_ : nullptr);
@@ -199,30 +176,25 @@ class LogGroup final : public OpenGroup {
   }
   /// Also closes a group whose `open` has failed.
   Task<void> close() override {
+    co_await commands_.stop();
     if (nodes_) co_await nodes_->stop_listening();
     if (nodes_ && !shutdown_->has_finished()) {
       co_await group_->close_within({});
     } else if (group_) {
       GODWIT_CO_CHECK(co_await group_->close());
     }
-    co_await run_blocking(world_, [this] { return std::exchange(databases_, {}).size(); });
-    Result<void> closed;
-    for (const auto& [name, member] : setup_.members) {
-      Result<void> own = co_await member.store->close();
-      if (closed) closed = std::move(own);
-    }
-    co_return closed;
+    co_return co_await stores_.close();
   }
 
   group::GroupInterface& objects() override {
     if (nodes_) return nodes_->group();
     return *group_;
   }
-  Targets& targets() override { return *roles_; }
-  Failover& failover() override { return *roles_; }
+  Targets& targets() override { return *targets_; }
+  Failover& failover() override { return *failover_; }
   OtherNodes& other_nodes() override {
     if (nodes_) return *nodes_;
-    return *roles_;
+    return no_other_nodes_;
   }
   Upkeep& upkeep() override { return *upkeep_; }
   Archive& archive() override { return *archive_; }
@@ -234,12 +206,17 @@ class LogGroup final : public OpenGroup {
 
  private:
   World& world_;
-  LogGroupSetup setup_;
+  const GroupConfig config_;
+  const LogGroupSetup setup_;
   FailureLog failures_;
-  std::vector<std::unique_ptr<kv::Database>> databases_;
+  Events events_;
+  FailoverCommands commands_;
+  LogStores stores_{world_, config_, setup_};
   std::unique_ptr<log::PrimaryGroup> group_;
   std::optional<LogNodes> nodes_;
-  std::optional<LogRoles> roles_;
+  NoOtherNodes no_other_nodes_;
+  std::unique_ptr<Targets> targets_;
+  std::optional<LogFailover> failover_;
   std::unique_ptr<Upkeep> upkeep_;
   std::unique_ptr<Archive> archive_;
   std::optional<LogShutdown> shutdown_;
@@ -249,9 +226,8 @@ class LogGroup final : public OpenGroup {
 
 Task<std::unique_ptr<OpenGroup>> open_log_group(const Context& context, const GroupConfig& config,
                                                 LogGroupSetup setup) {
-  GODWIT_ASSERT(setup.members.size() == (setup.nodes ? 1 : config.stores.size()));
-  auto group = std::make_unique<LogGroup>(context.world(), std::move(setup));
-  const Result<void> opened = co_await group->open(context, config);
+  auto group = std::make_unique<LogGroup>(context.world(), config, std::move(setup));
+  const Result<void> opened = co_await group->open(context);
   if (opened) co_return std::move(group);
   std::ignore = co_await group->close();  // The failure to open explains more.
   co_return fail(opened.error());

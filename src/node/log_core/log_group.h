@@ -19,14 +19,19 @@ struct LogGroupSetup {
     std::unique_ptr<Store> store;
     std::string catalog_directory;
   };
-  std::map<std::string, Member> members = {};  ///< by name
-  kv::Engine& engine;                          ///< must outlive the group, like `log`
+  enum class Occasion : std::uint8_t { start, addition };
+
+  /// Opens a store of this process, without a request that has to succeed.
+  std::function<Task<Member>(const Context&, const StoreConfig&, Occasion)> open_store;
+  kv::Engine& engine;  ///< must outlive the group, like `log`
   LogSink& log;
+  Context background;  ///< see GroupResources
+  std::string data_dir;
   LogTuning tuning = {};
   std::optional<NodesSetup> nodes = {};
 };
 
-/// Leaves nothing open on failure. REQUIRES: `setup` has all local stores of `config`.
+/// Leaves nothing open on failure.
 /// Errors: those of log::ReplicaSet::start, of the catalog, and of http::listen.
 [[nodiscard]] Task<std::unique_ptr<OpenGroup>> open_log_group(const Context& context,
                                                               const GroupConfig& config,

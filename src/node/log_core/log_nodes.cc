@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/version.h"
+#include "node/log_core/log_targets.h"
 
 namespace godwit::node {
 namespace {
@@ -14,17 +15,18 @@ std::string path_of_calls(const GroupConfig& config, const std::string& store) {
 /// Returns the settings on which the nodes' promises to each other depend.
 std::map<std::string, std::string> shared_settings(const GroupConfig& config,
                                                    const std::string& coordinator) {
-  std::set<std::string> stores;
+  std::map<std::string, std::string> settings{
+      {"primary", config.configured_primary},
+      {"mode", std::string(to_string(config.mode))},
+      {"min_sync_replicas", std::to_string(config.min_sync_replicas)},
+      {"on_insufficient_acks", std::string(enum_name(config.on_insufficient_acks))},
+      {"keep_versions", format_duration(config.keep_versions)},
+      {"failover_detection_window", format_duration(config.failover.detection_window)},
+      {"coordinator", coordinator.empty() ? "none" : coordinator}};
+  // The lists of stores may differ while the nodes are being reloaded.
   for (const StoreConfig& store : config.stores)
-    stores.insert(store.name + (store.is_read_replica ? " (read replica)" : ""));
-  return {{"primary", config.configured_primary},
-          {"stores", fmt::to_string(fmt::join(stores, ", "))},
-          {"mode", std::string(to_string(config.mode))},
-          {"min_sync_replicas", std::to_string(config.min_sync_replicas)},
-          {"on_insufficient_acks", std::string(enum_name(config.on_insufficient_acks))},
-          {"keep_versions", format_duration(config.keep_versions)},
-          {"failover_detection_window", format_duration(config.failover.detection_window)},
-          {"coordinator", coordinator.empty() ? "none" : coordinator}};
+    settings["read_replica of " + store.name] = fmt::to_string(store.is_read_replica);
+  return settings;
 }
 
 }  // namespace
@@ -37,24 +39,28 @@ std::vector<StoreConfig> by_priority(const GroupConfig& config) {
   return ordered;
 }
 
-Result<log::Cluster> cluster_of(
-    const GroupConfig& config, const NodesSetup& setup,
-    const std::function<log::MemberOptions(const StoreConfig&)>& options_of) {
-  log::Cluster cluster{.coordinator = setup.coordinator,
+bool has_one_store_per_node(const GroupConfig& config) {
+  std::set<std::string> nodes;
+  for (const StoreConfig& store : config.stores) nodes.insert(store.node);
+  return nodes.size() > 1 && nodes.size() == config.stores.size();
+}
+
+Result<log::Cluster> cluster_of(const GroupConfig& config, const NodesSetup& setup) {
+  log::Cluster cluster{.config = {.settings = shared_settings(config, setup.shared_coordinator)},
+                       .coordinator = setup.coordinator,
                        .is_shared = !setup.shared_coordinator.empty(),
-                       .transports = setup.transports,
-                       .settings = shared_settings(config, setup.shared_coordinator)};
+                       .transports = setup.transports};
   const NodeLink& link = config.nodes;
   std::optional<http::TlsOptions> tls;
   if (!link.client_ca_file.empty())
     tls = {.certificate_file = link.certificate_file, .key_file = link.key_file};
   for (const StoreConfig& store : by_priority(config)) {
-    cluster.stores.push_back(store.name);
+    cluster.config.stores.push_back(store.name);
     if (store.node.empty()) continue;
     GODWIT_TRY(const http::Url url, http::parse_url(store.node));
     const std::string base = url.target.substr(0, url.target.find_last_not_of('/') + 1);
-    cluster.others.push_back(
-        {options_of(store),
+    cluster.config.others.push_back(
+        {member_options_of(config, store),
          {.endpoint = url.endpoint, .token = link.token, .tls = tls, .protocols = log::kProtocols},
          base + path_of_calls(config, store.name)});
   }
@@ -66,9 +72,7 @@ LogNodes::LogNodes(log::PrimaryGroup& own, log::NodeSet& stores, const GroupConf
       stores_(stores),
       group_(own, stores),
       calls_(world_, {stores, own, group_, path_of_calls(config, stores.local().name())},
-             config.nodes.token) {
-  stores.count_set_aside = [&own] { return own.set_aside(); };
-}
+             config.nodes.token) {}
 
 Result<void> LogNodes::listen(const NodesSetup& setup) {
   GODWIT_TRY(server_,
@@ -98,7 +102,7 @@ Result<void> LogNodes::renew(const NodeLink& link) {
         {.certificate_file = link.certificate_file, .key_file = link.key_file}));
   }
   calls_.set_token(link.token);
-  for (log::RemoteNode& other : stores_.others()) other.set_token(link.token);
+  stores_.set_token(link.token);
   return {};
 }
 

@@ -19,10 +19,11 @@ struct NodesSetup {
 /// Returns the stores of `config`: the configured primary, and then the targets by priority.
 [[nodiscard]] std::vector<StoreConfig> by_priority(const GroupConfig& config);
 
-/// `options_of` describes a store. Errors: invalid_argument for the URL of a node.
-[[nodiscard]] Result<log::Cluster> cluster_of(
-    const GroupConfig& config, const NodesSetup& setup,
-    const std::function<log::MemberOptions(const StoreConfig&)>& options_of);
+/// Returns true if `config` has several nodes, and each one serves one store.
+[[nodiscard]] bool has_one_store_per_node(const GroupConfig& config);
+
+/// Errors: invalid_argument for the URL of a node.
+[[nodiscard]] Result<log::Cluster> cluster_of(const GroupConfig& config, const NodesSetup& setup);
 
 /// The part of an open group that exists only with several nodes.
 class LogNodes final : public OtherNodes {

@@ -39,10 +39,21 @@ class LogUpkeep final : public Upkeep {
 
   Task<ExternalChange> import_change(const Context& context, const std::string& key,
                                      const ChangeHint& hint) override {
-    return group_.scanner_of(group_.stores().local()).import_change(context, key, hint);
+    ExternalChange found = ExternalChange::none;
+    for (const log::Member* const store : watched_stores()) {
+      GODWIT_CO_TRY(const ExternalChange change,
+                    co_await group_.scanner_of(*store).import_change(context, key, hint));
+      if (found == ExternalChange::none || change == ExternalChange::written) found = change;
+    }
+    co_return found;
   }
   asio::awaitable<ScanReport> scan(const Context& context) override {
-    return group_.scanner_of(group_.stores().local()).scan(context);
+    const std::vector<log::Member*> stores = watched_stores();
+    ScanReport report = co_await group_.scanner_of(*stores.front()).scan(context);
+    // The health of a target shows why its scan has failed.
+    for (const log::Member* const target : std::span(stores).subspan(1))
+      report.written += (co_await group_.scanner_of(*target).scan(context)).written;
+    co_return report;
   }
   Task<std::vector<ObjectLocation>> locate(const Context& context,
                                            const std::string& key) override {
@@ -102,6 +113,7 @@ class LogUpkeep final : public Upkeep {
       targets = {target};
     }
     const ScanReport scanned = co_await scan(context);
+    if (scanned.written > 0) co_await stores_.drain(context);
     SyncAllReport all;
     for (const log::Member* const target : targets) {
       TargetSync& own = all.targets.emplace_back(target->name());
@@ -153,6 +165,17 @@ class LogUpkeep final : public Upkeep {
   }
 
  private:
+  /// Returns ReplicaSet::local, and the other stores at which another program's write counts.
+  std::vector<log::Member*> watched_stores() {
+    std::vector<log::Member*> stores = stores_.members();
+    std::erase_if(stores, [this](const log::Member* store) {
+      return store != &stores_.local() &&
+             !(store->options().replica.installer.submits_changes && store->is_available() &&
+               stores_.is_current(*store) && !store->is_filling());
+    });
+    return stores;
+  }
+
   Result<log::Member*> open_target(const std::string& name) {
     GODWIT_TRY(log::Member* const target, stores_.find_target(name));
     if (target->replica() != nullptr) return target;

@@ -9,10 +9,22 @@
 namespace godwit::sim {
 namespace {
 
+/// The stores that the group has yet to open, by name.
+using NewStores = std::map<std::string, std::unique_ptr<Store>>;
+
+Task<node::LogGroupSetup::Member> take_store(std::shared_ptr<NewStores> stores,
+                                             std::string data_dir, const Context& /*context*/,
+                                             const StoreConfig& store,
+                                             node::LogGroupSetup::Occasion /*occasion*/) {
+  co_return node::LogGroupSetup::Member{std::move(stores->at(store.name)),
+                                        data_dir + "/catalog-" + store.name};
+}
+
 /// Gives the product's group the state that the simulation reads.
 class SimLogGroup final : public SimGroup {
  public:
-  explicit SimLogGroup(std::unique_ptr<node::OpenGroup> group) : group_(std::move(group)) {}
+  SimLogGroup(std::unique_ptr<node::OpenGroup> group, std::shared_ptr<NewStores> stores)
+      : group_(std::move(group)), new_stores_(std::move(stores)) {}
 
   group::GroupInterface& objects() override { return group_->objects(); }
   node::Targets& targets() override { return group_->targets(); }
@@ -45,9 +57,11 @@ class SimLogGroup final : public SimGroup {
       return nodes->current_leader() != nullptr && nodes->lease().check_serving();
     return objects().status().primary_health == Health::healthy;
   }
-  Task<void> add_target(const Context& /*context*/, std::string /*name*/,
-                        std::unique_ptr<Store> /*store*/) override {
-    co_return fail(Code::unsupported, "a group on the log cannot change its members yet");
+  Task<void> add_target(const Context& context, std::string name,
+                        std::unique_ptr<Store> store) override {
+    (*new_stores_)[name] = std::move(store);
+    const StoreConfig target{.name = name, .region = name, .sync_timeout = {}};
+    co_return co_await targets().add(context, target);
   }
   std::map<std::string, std::uint64_t> last_write_ids() const override { return {}; }
 
@@ -58,6 +72,7 @@ class SimLogGroup final : public SimGroup {
   }
 
   const std::unique_ptr<node::OpenGroup> group_;
+  const std::shared_ptr<NewStores> new_stores_;
   mutable GroupState state_;
 };
 
@@ -65,9 +80,14 @@ class SimLogGroup final : public SimGroup {
 
 Task<std::unique_ptr<SimGroup>> open_log_group(const Context& context, GroupSetup setup,
                                                LogTuning tuning) {
-  node::LogGroupSetup parts{.engine = setup.engine, .log = setup.log};
-  for (auto& [name, store] : setup.local_stores)
-    parts.members[name] = {std::move(store), setup.config.data_dir + "/catalog-" + name};
+  const auto stores = std::make_shared<NewStores>();
+  for (auto& [name, store] : setup.local_stores) (*stores)[name] = std::move(store);
+  node::LogGroupSetup parts{
+      .open_store = std::bind_front(take_store, stores, setup.config.data_dir),
+      .engine = setup.engine,
+      .log = setup.log,
+      .background = Context(context.world()),
+      .data_dir = setup.config.data_dir};
   parts.tuning.max_inline_size = tuning.max_inline_size;
   parts.tuning.segments_per_checkpoint = tuning.segments_per_checkpoint;
   parts.tuning.pause_after_loss = tuning.pause_after_loss;
@@ -82,7 +102,7 @@ Task<std::unique_ptr<SimGroup>> open_log_group(const Context& context, GroupSetu
       setup.config.read_preference = kPreferences[context.world().random() % kPreferences.size()];
   }
   GODWIT_CO_TRY(auto group, co_await node::open_log_group(context, setup.config, std::move(parts)));
-  co_return std::make_unique<SimLogGroup>(std::move(group));
+  co_return std::make_unique<SimLogGroup>(std::move(group), stores);
 }
 
 }  // namespace godwit::sim

@@ -71,7 +71,8 @@ class OldGroup final : public SimGroup {
     core_.membership.emplace(world_, *core_.links, served);
     core_.jobs.emplace(world_, *core_.stores);
     if (core_.with_primary == nullptr) co_return Result<void>();
-    core_.commands.emplace(core_.background, config, config.data_dir, *core_.stores);
+    core_.commands.emplace(core_.background, config, config.data_dir,
+                           node::command_parts_of(*core_.stores));
     if (config.diverged_writes == DivergedWrites::replay)
       core_.replays.spawn(repair::run_replays(core_.background, *core_.routed, *core_.stores));
     co_return Result<void>();

@@ -110,7 +110,11 @@ bool MemberChange::move_clients() {
 bool MemberChange::holds_writes_at_risk(const std::string& group) const {
   if (!plan_.has_primary() || plan_.mode != Mode::async) return false;
   const Node& node = cluster_.node_of(cluster_.primary(group));
-  return node.is_up && may_hold_writes_at_risk(node.runner(group), leaving_);
+  if (!node.is_up) return false;
+  if (!plan_.is_on_log()) return may_hold_writes_at_risk(node.runner(group), leaving_);
+  const GroupStatus status = node.runner(group).replicas().status();
+  const TargetStatus* const target = sim::find_target(status, leaving_);
+  return target != nullptr && target->standing == Standing::behind && !target->is_leaving;
 }
 
 asio::awaitable<void> MemberChange::move_primary_away(const std::string& group) {

@@ -42,7 +42,7 @@ Nemesis::Nemesis(World& world, const Plan& plan, sim::Cluster& cluster, Story& s
 }
 
 void Nemesis::watch_leaving_store() {
-  if (omits_in_sync_store(cluster_, primary_)) are_failovers_clean_ = false;
+  if (!plan_.is_on_log() && omits_in_sync_store(cluster_, primary_)) are_failovers_clean_ = false;
 }
 
 /// With a third store, a new primary must read that store's changes, and then tell the coordinator.

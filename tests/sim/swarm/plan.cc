@@ -192,8 +192,7 @@ void prepare_amnesia(Plan& plan) {
 void prepare_log_nodes(Plan& plan, const Ingredients& required) {
   using enum Ingredient;
   if (!required.contains(log_nodes)) return;
-  for (const Ingredient each :
-       {joining, leaving, siblings, vault, shards, takeover, direct_writer}) {
+  for (const Ingredient each : {siblings, vault, shards, takeover, direct_writer}) {
     if (!required.contains(each)) plan.drawn.erase(each);
   }
   for (const Ingredient each : {data_dir_lost, no_conditions, no_copies}) {
@@ -439,6 +438,10 @@ Plan draw_local_targets(std::uint64_t seed, const Ingredients& required) {
   if (dice.chance(30) && plan.stores == 3) drawn.insert(repeated_failovers);
   if (dice.chance(15)) drawn.insert(scrub);
   if (dice.chance(15) && !drawn.contains(directories)) drawn.insert(bit_rot);
+  if (dice.chance(15) && !drawn.contains(directories)) drawn.insert(joining);
+  if (dice.chance(15) && plan.stores == 3) drawn.insert(leaving);
+  // A store that leaves may take the only copy of a refused object with it.
+  if (drawn.contains(leaving)) drawn.erase(refusals);
   prepare_lossy_failovers(plan);
   plan.enabled = drawn;
   return plan;

@@ -250,10 +250,7 @@ class Run {
     const auto refuses = [](const Cluster::Node& node) {
       return node.is_up && node.replicas().status().refusal.has_value();
     };
-    // A single process on the log records no incidents yet.
-    if ((plan_.is_on_log() && !plan_.has_node_per_store) ||
-        std::ranges::any_of(cluster_.nodes(), refuses))
-      return "";
+    if (std::ranges::any_of(cluster_.nodes(), refuses)) return "";
     std::optional<IncidentLog> first;
     for (const Cluster::Node& node : cluster_.nodes()) {
       if (!node.is_up) continue;

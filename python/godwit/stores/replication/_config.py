@@ -79,7 +79,8 @@ class ReplicationConfig:
     mode: ReplicationMode = ReplicationMode.ASYNC
     targets: list[ReplicaTarget] = field(default_factory=list)
     read_preference: ReadPreference = ReadPreference.PRIMARY
-    conflict_resolution: ConflictResolution = ConflictResolution.LAST_WRITE_WINS
+    conflict_resolution: ConflictResolution = None  # type: ignore[assignment]
+    """The default is ConflictResolution.LAST_WRITE_WINS."""
     min_sync_replicas: int = 1
     enable_health_checks: bool = True
     health_check_interval_seconds: float = 30.0
@@ -103,6 +104,11 @@ class ReplicationConfig:
     after_failover_command: str = ""
     """A shell command that runs after any failover or switchover, until it succeeds."""
     failover_command_timeout_seconds: float = 30.0
+
+    def __post_init__(self) -> None:
+        # The engine distinguishes a chosen policy from the default.
+        self._default_policy = None if self.conflict_resolution else ConflictResolution.LAST_WRITE_WINS
+        self.conflict_resolution = self.conflict_resolution or ConflictResolution.LAST_WRITE_WINS
 
     def validate(self) -> None:
         """Raises InvalidArgumentError, naming the field, if the config is invalid.

@@ -83,7 +83,10 @@ def group_spec(primary: Any, config: ReplicationConfig) -> GroupSpec:
         "diverged_writes": config.diverged_writes,
         "read_preference": ReadPreference(config.read_preference).value,
         "region": config.region,
-        "conflict_resolution": ConflictResolution(config.conflict_resolution).value,
+        "conflict_resolution": (
+            "" if config.conflict_resolution is config._default_policy
+            else ConflictResolution(config.conflict_resolution).value
+        ),
         "keep_versions": seconds_to_keep(config.keep_versions),
         "max_replication_lag": config.max_replication_lag_ms / 1000,
         "health_check_interval": (

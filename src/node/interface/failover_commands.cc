@@ -1,4 +1,4 @@
-#include "node/core/failover_commands.h"
+#include "node/interface/failover_commands.h"
 
 #include <fmt/format.h>
 
@@ -24,11 +24,11 @@ constexpr std::size_t kMaxReportedOutput = 4096;
 }  // namespace
 
 FailoverCommands::FailoverCommands(const Context& background, const GroupConfig& config,
-                                   const std::string& data_dir, group::Group& stores)
+                                   const std::string& data_dir, Parts parts)
     : config_(config.failover),
       group_(config.name),
       path_(data_dir + "/announced-primary"),
-      stores_(stores),
+      parts_(std::move(parts)),
       stopped_(background.cancel()),
       context_(background.with_cancel(stopped_.token()).with_request_id("failover-command")),
       announced_(config.configured_primary),
@@ -58,10 +58,10 @@ Task<void> FailoverCommands::run(const Context& context, std::string_view name,
   const std::string outcome =
       fmt::format("{} {}", name, output ? "succeeded" : to_string(output.error().code()));
   if (std::exchange(reported_, outcome) != outcome || output) {
-    stores_.events().emit({.type = EventType::failover_command,
-                           .target = move.to,
-                           .message = message,
-                           .failed = !output});
+    parts_.events.emit({.type = EventType::failover_command,
+                        .target = move.to,
+                        .message = message,
+                        .failed = !output});
   }
   if (output) co_return Result<void>();
   co_return fail(Code::precondition_failed, message);
@@ -82,7 +82,7 @@ Task<void> FailoverCommands::run_before(const Context& context, const std::strin
 
 void FailoverCommands::start(group::GroupInterface& routed) {
   routed_ = &routed;
-  subscription_ = stores_.events().subscribe([this](const Event& event) {
+  subscription_ = parts_.events.subscribe([this](const Event& event) {
     if (event.type != EventType::primary_moved) return;
     before_.reset();
     after_.reset();
@@ -94,13 +94,13 @@ void FailoverCommands::start(group::GroupInterface& routed) {
 
 asio::awaitable<void> FailoverCommands::stop() {
   stopped_.cancel();
-  if (routed_ != nullptr) stores_.events().unsubscribe(subscription_);
+  if (routed_ != nullptr) parts_.events.unsubscribe(subscription_);
   if (tasks_.running() > 0) co_await tasks_.join();
 }
 
 asio::awaitable<void> FailoverCommands::follow_primary() {
   World& world = context_.world();
-  FailureLog& failures = stores_.replicas().failures();
+  FailureLog& failures = parts_.failures;
   auto read = [&] { return read_file_if_there(world.disk(), path_, kMaxReportedOutput); };
   const auto saved = co_await run_blocking(world, read);
   failures.report({"read the last announced primary", ""}, saved);
@@ -109,7 +109,7 @@ asio::awaitable<void> FailoverCommands::follow_primary() {
   const FailureLog::Activity activity{"run after_failover_command", ""};
   while (context_.check()) {
     const GroupStatus status = routed_->status();
-    const bool is_local = stores_.replicas().find(status.primary).has_value();
+    const bool is_local = parts_.is_local(status.primary);
     // A node that has just started may wrongly take itself for the primary.
     const bool is_serving =
         status.primary_health == Health::healthy || status.primary_health == Health::degraded;
@@ -147,14 +147,14 @@ Task<void> FailoverCommands::announce(const GroupStatus& status) {
   };
   const FailureLog::Activity saving{"record the announced primary", ""};
   Result<void> result;
-  if (stores_.replicas().find(move.to)) {
+  if (parts_.is_local(move.to)) {
     // Even a failed command may have had an effect, which a return to `move.from` must undo.
     if (!std::exchange(announced_, "").empty())
-      stores_.replicas().failures().report(saving, co_await save(announced_));
+      parts_.failures.report(saving, co_await save(announced_));
     result = co_await run(context_, "after_failover_command", config_.after_command, move);
   }
   if (result) {
-    stores_.replicas().failures().report(saving, co_await save(move.to));
+    parts_.failures.report(saving, co_await save(move.to));
     announced_ = move.to;
   } else {
     after_ = Attempt{move, result, world.mono_now() + kCommandRetryInterval};
@@ -163,7 +163,7 @@ Task<void> FailoverCommands::announce(const GroupStatus& status) {
 }
 
 Task<void> FailoverCommands::await_after(const Context& context, const MoveReport& move) {
-  if (config_.after_command.empty() || !stores_.replicas().find(move.to)) co_return Result<void>();
+  if (config_.after_command.empty() || !parts_.is_local(move.to)) co_return Result<void>();
   const auto has_failed = [&] { return after_ && after_->move.to == move.to; };
   const auto has_ended = [&] {
     return announced_ == move.to || has_failed() || routed_->status().epoch > move.epoch;

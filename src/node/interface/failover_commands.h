@@ -3,8 +3,9 @@
 #include <optional>
 #include <string>
 
-#include "group/group.h"
+#include "group/interface/group_interface.h"
 #include "node/config/group_config.h"
+#include "world/failure_log.h"
 
 namespace godwit::node {
 
@@ -17,11 +18,17 @@ namespace godwit::node {
 /// Thread safety: engine executor only.
 class FailoverCommands {
  public:
-  /// `stores` must outlive `stop`.
-  FailoverCommands(const Context& background, const GroupConfig& config,
-                   const std::string& data_dir, group::Group& stores);
+  /// The parts of the group, which must outlive `stop`.
+  struct Parts {
+    Events& events;
+    FailureLog& failures;
+    std::function<bool(const std::string& store)> is_local;
+  };
 
-  /// Runs `before_command`; see primary::MoveGate. The repeated attempts of an automatic move share
+  FailoverCommands(const Context& background, const GroupConfig& config,
+                   const std::string& data_dir, Parts parts);
+
+  /// Runs `before_command` ahead of a move. The repeated attempts of an automatic move share
   /// one result for a while. Errors: precondition_failed, with the command's exit code and output.
   [[nodiscard]] Task<void> run_before(const Context& context, const std::string& from,
                                       const std::string& to, const MoveOptions& options);
@@ -55,7 +62,7 @@ class FailoverCommands {
   const FailoverConfig config_;
   const std::string group_;
   const std::string path_;
-  group::Group& stores_;
+  const Parts parts_;
   group::GroupInterface* routed_ = nullptr;
   CancelSource stopped_;
   const Context context_;

@@ -1,0 +1,38 @@
+#pragma once
+
+#include "log/primary/local_set.h"
+#include "node/log_core/log_group.h"
+
+namespace godwit::node {
+
+/// Returns the options of the store `store` in the group `config`.
+[[nodiscard]] log::MemberOptions member_options_of(const GroupConfig& config,
+                                                   const StoreConfig& store);
+
+/// Opens and owns the stores of this process and their catalogs.
+class LogStores {
+ public:
+  /// The arguments must outlive this object.
+  LogStores(World& world, const GroupConfig& config, const LogGroupSetup& setup)
+      : world_(world), config_(config), setup_(setup) {}
+
+  /// Errors: those of LogGroupSetup::open_store, and of the catalog.
+  [[nodiscard]] Task<log::ReplicaSet::Setup> open(const Context& context, const StoreConfig& store,
+                                                  LogGroupSetup::Occasion occasion);
+  /// REQUIRES: the group has been closed.
+  [[nodiscard]] Task<void> close();
+
+ private:
+  World& world_;
+  const GroupConfig& config_;
+  const LogGroupSetup& setup_;
+  std::vector<std::unique_ptr<Store>> stores_;
+  std::map<std::string, std::unique_ptr<kv::Database>> databases_;  ///< by directory
+};
+
+/// `nodes` is null if this process serves all stores. The arguments must outlive the result.
+[[nodiscard]] std::unique_ptr<Targets> targets_of(log::PrimaryGroup& group, LogStores& stores,
+                                                  const GroupConfig& config,
+                                                  const NodesSetup* nodes);
+
+}  // namespace godwit::node
