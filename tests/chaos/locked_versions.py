@@ -14,6 +14,7 @@ from chaos.faults import send_command
 from chaos.gateway_clients import REFUSALS, GatewayClient, field
 from chaos.guarantees import SIZES, UPLOAD_SHARE, GuaranteesRound, outcome_of
 from chaos.load import make_body, name_of
+from chaos.stores import IS_ON_LOG
 from support.linearizability import ANY, Kind, Outcome
 from support.wait import eventually
 
@@ -229,7 +230,8 @@ class VersionsRound(GuaranteesRound):
         current = latest[0] if latest and latest[0] != MARKER else None
         self.wait_for_stores("diverged", key, current, self.format_history(key))
         for name, store in self.cluster.stores.items():
-            older = map(name_of, store.read_prefix(f".godwit/versions/{key}/").values())
+            folder = ".godwit/bodies/" if IS_ON_LOG else f".godwit/versions/{key}/"
+            older = map(name_of, store.read_prefix(folder).values())
             if missing := set(final.values()) - {MARKER, current or MARKER, *older}:
                 self.cluster.violation(f"diverged: {name} lacks {missing} of {key}",
                                        self.format_history(key))

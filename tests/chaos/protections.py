@@ -8,17 +8,19 @@ node's copy of the settings can be stale.
 import contextlib
 import dataclasses
 import http.client
+import json
 import math
 import re
 import time
 from typing import NamedTuple
 
-from chaos.cluster import NAMES, SECRET_KEY
+from chaos.cluster import GROUP, NAMES, SECRET_KEY
 from chaos.gateway_clients import etag_of, field, sign
 from chaos.guarantees import GuaranteesRound
 from chaos.load import make_body
 from chaos.locked_versions import (LOCK_DOCUMENTS, MARKER, VersionsClient, VersionsRound,
                                    acknowledged, check_versions)
+from chaos.stores import IS_ON_LOG
 from support.linearizability import Outcome
 from support.wait import eventually
 
@@ -293,11 +295,25 @@ class ProtectionsRound(GuaranteesRound):
 
     def read_archives(self):
         """Returns the set-aside values of each bucket."""
+        if IS_ON_LOG:
+            return self.read_review_items()
         values = {}
         for store in self.cluster.stores.values():
             for name, body in store.read_prefix(".godwit/conflicts/").items():
                 if name.startswith("aside."):
                     values.setdefault(name.split("/")[1], set()).add(etag_of(body) if body else MARKER)
+        return values
+
+    def read_review_items(self):
+        """Returns, for each bucket, the spare bodies that have the size of a set-aside write."""
+        spares = {body for store in self.cluster.stores.values()
+                  for body in store.read_prefix(".godwit/bodies/").values()}
+        daemon = self.cluster.daemon_of(self.cluster.primary)
+        page = json.loads(daemon.request("GET", f"{GROUP}/review?kind=set_aside&limit=1000")[2])
+        values = {}
+        for item in page["items"]:
+            found = {etag_of(body) for body in spares if len(body) == item["size"]}
+            values.setdefault(item["key"].split("/")[0], set()).update(found if item["size"] else {MARKER})
         return values
 
     def check(self, client, subject, expected, deadline):

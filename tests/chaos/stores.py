@@ -15,6 +15,7 @@ from support.memory_s3 import Object
 from support.relay import Relay
 
 MARKER = ".godwit/group"
+IS_ON_LOG = os.environ.get("GODWIT_TEST_CORE") == "log"
 SLOW_BYTES_PER_SECOND = 1_000_000
 MAX_REQUESTS_PER_SECOND = 40
 

@@ -31,6 +31,8 @@ def parse_options():
                         help="the number of concurrent rounds (default: four per core)")
     parser.add_argument("--drain", action="store_true",
                         help="test the suite itself: finish replication before each disaster")
+    parser.add_argument("--keep-running", action="store_true",
+                        help="let the application write on through the failover; only the log passes")
     options = parser.parse_args()
     if min(options.rounds, options.jobs) < 1:
         parser.error("--rounds and --jobs must be at least 1")
@@ -47,7 +49,8 @@ def play(plan, templates, options):
     began = time.monotonic()
     try:
         with Round(plan, options.binary, home) as current:
-            verdict, report = "ok", current.run(templates / plan.application, drain=options.drain)
+            verdict, report = "ok", current.run(templates / plan.application, drain=options.drain,
+                                                keep_running=options.keep_running)
     except Damage as damage:
         verdict, report = "DAMAGE", str(damage)
     except Exception:
@@ -59,7 +62,8 @@ def play(plan, templates, options):
     if verdict == "ok":
         shutil.rmtree(home)
         return verdict, f"{report}; {time.monotonic() - began:.0f} s"
-    repeat = f"--seed {plan.seed} --rounds 1" + " --drain" * options.drain
+    repeat = (f"--seed {plan.seed} --rounds 1" + " --drain" * options.drain
+              + " --keep-running" * options.keep_running)
     return verdict, (f"{report[:MAX_REPORT_CHARACTERS].rstrip()}\n"
                      f"The stores and logs are in {home}. Repeat with: {repeat}")
 

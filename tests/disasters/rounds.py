@@ -52,14 +52,15 @@ class Round(contextlib.ExitStack):
         # The last batches whose write has begun, has finished, and must survive.
         self._begun = self._finished = self._replicated = 0
 
-    def run(self, template, *, drain):
+    def run(self, template, *, drain, keep_running):
         """Returns a description of the outcome, or raises Damage."""
         plan, service = self._plan, self._service
         service.create()
         if plan.is_versioned:
             service.primary.s3.put_bucket_versioning(
                 Bucket=BUCKET, VersioningConfiguration={"Status": "Enabled"})
-        application = self._start_application("before")
+        keep_running &= plan.disaster != "recover"
+        application = self._start_application("before", keep_running and service.behind_proxy())
         application.create(template)
         began = time.monotonic()
         self._write(application, 1)
@@ -67,20 +68,29 @@ class Round(contextlib.ExitStack):
         self._drain()
 
         if drain:
-            self._lose_drained_primary(application, seconds_per_write)
+            writes = self._lose_drained_primary(application, seconds_per_write)
         else:
-            self._lose_primary(application)
+            writes = self._lose_primary(application)
+        if not keep_running:
+            application.kill()
+        last_at_lost_primary = self._begun
         if plan.disaster == "recover":
             service.recover()
         else:
             service.promote_target("failover")
+        writes.exception()  # Waits for the interrupted write, which may fail.
+        application.kill()
+        if self._finished > last_at_lost_primary:
+            self._replicated = self._finished
+        service.wait_for_writes()
         survivor = self._continue_at_successor()
         self._fail_back({survivor, SUCCESSOR_BATCH})
         return f"write {survivor} of {self._begun} survived"
 
-    def _start_application(self, name):
-        """Returns the application at the current primary, without any local state."""
-        application = APPLICATIONS[self._plan.application](self._home / name, self._service.primary)
+    def _start_application(self, name, site=None):
+        """Returns the application at `site` or the current primary, without any local state."""
+        site = site or self._service.primary
+        application = APPLICATIONS[self._plan.application](self._home / name, site)
         self.callback(application.kill)
         return application
 
@@ -101,7 +111,7 @@ class Round(contextlib.ExitStack):
         return self._writer.submit(self._write, application, self._plan.writes)
 
     def _lose_primary(self, application):
-        """Kills the primary and the application while writes are crossing the slow link."""
+        """Kills the primary while writes are crossing the slow link, and returns their Future."""
         plan, service = self._plan, self._service
         service.limit_link(LINK_BYTES_PER_SECOND)
         writes = self._start_writes(application)
@@ -115,9 +125,8 @@ class Round(contextlib.ExitStack):
             if plan.disaster != "recover" and service.has_caught_up():
                 self._replicated = self._finished
         service.lose_primary()
-        application.kill()
-        writes.exception()  # Waits for the interrupted write, which is expected to fail.
         service.limit_link(None)
+        return writes
 
     def _lose_drained_primary(self, application, seconds_per_write):
         """Kills the application during its writes, and the primary once the target has them all."""
@@ -132,6 +141,7 @@ class Round(contextlib.ExitStack):
             service.start_target()
         self._drain()
         service.lose_primary()
+        return writes
 
     def _continue_at_successor(self):
         """Checks the data, and adds a batch to the newest survivor. Returns that survivor."""

@@ -1,6 +1,9 @@
 """Two sites with the config that godwit generates, and a link whose speed can change."""
 import contextlib
+import copy
 import re
+
+from botocore.exceptions import ClientError
 
 from support import sites
 from support.daemon import CONNECTION_ERRORS, Daemon
@@ -13,6 +16,7 @@ BUCKET = "data"
 BARRIER = {"Bucket": "barriers", "Key": "barrier"}
 ROUND_TRIP = 0.04  # Seconds.
 CHUNK_SIZE = 8192  # With larger chunks, small requests would queue behind each large transfer.
+LONGEST_REFUSAL = 150  # Seconds. The log refuses writes for two minutes after a loss.
 
 
 class Site(Daemon):
@@ -56,7 +60,14 @@ class Service(contextlib.ExitStack):
     def __init__(self, binary, home, mode):
         super().__init__()
         self._binary, self._home, self._mode = binary, home, mode
-        self.primary = self.target = None
+        self.primary = self.target = self._proxy = None
+
+    def behind_proxy(self):
+        """Returns the primary with an S3 address that follows every move of the primary."""
+        self._proxy = self.enter_context(Relay(self.primary.s3_port))
+        site = copy.copy(self.primary)
+        site.s3_port, site.endpoint = self._proxy.port, f"https://127.0.0.1:{self._proxy.port}"
+        return site
 
     def create(self):
         """Starts a new service with the primary "a" and the target "b"."""
@@ -92,6 +103,14 @@ class Service(contextlib.ExitStack):
         eventually(lambda: self.target.godwit(command, name, "--yes", "--node", name), interval=1)
         self.primary, self.target = self.target, self.primary
         self._wait_for_primary()
+        if self._proxy:
+            self._proxy.redirect(self.primary.s3_port)
+
+    def wait_for_writes(self):
+        """Waits until the existing buckets accept writes."""
+        s3 = self.primary.s3
+        eventually(lambda: s3.put_object(Bucket=BARRIER["Bucket"], Key="probe"),
+                   ignoring=(ClientError,), interval=1, timeout=LONGEST_REFUSAL)
 
     def has_caught_up(self):
         """Returns True if the primary reports that the target is in sync and has all writes."""
@@ -103,11 +122,11 @@ class Service(contextlib.ExitStack):
 
         The barrier ends with a delete, because a new key may reach the store ahead of its cut.
         """
-        s3, copy = self.primary.s3, self.target.store / BARRIER["Bucket"] / BARRIER["Key"]
+        s3, replica = self.primary.s3, self.target.store / BARRIER["Bucket"] / BARRIER["Key"]
         s3.put_object(**BARRIER)
-        eventually(copy.exists)
+        eventually(replica.exists)
         s3.delete_object(**BARRIER)
-        eventually(lambda: not copy.exists())
+        eventually(lambda: not replica.exists())
         eventually(self.has_caught_up, interval=0.3)
 
     def _start(self, command, stores, *options):

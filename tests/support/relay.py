@@ -86,6 +86,10 @@ class Relay:
     def is_hanging(self):
         return self.delivered_bytes >= self._byte_limit
 
+    def redirect(self, port):
+        """Forwards new connections to another loopback port."""
+        self._target = ("127.0.0.1", port)
+
     def hang(self, after_bytes=0):
         """Forwards about `after_bytes` more bytes, then nothing until resume() or heal()."""
         with self._changed:
