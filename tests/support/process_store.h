@@ -17,6 +17,7 @@ class ProcessStore final : public ForwardingStore {
     unsigned freezes_per_mille = 0;   ///< The process stops for up to an hour around a request.
     unsigned timeouts_per_mille = 0;  ///< A write fails, but may take effect, even a minute later.
     std::string refused_key = {};     ///< Puts and copies to this key fail with permission_denied.
+    std::string unreadable_key = {};  ///< Gets of this key fail as after HTTP 500.
     std::string slow_prefix = {};     ///< `put_delay` applies to these keys.
     bool is_dead = false;
   };
@@ -42,7 +43,8 @@ class ProcessStore final : public ForwardingStore {
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
     ++gets;
-    return delayed(context, shared_.get(context, key, options));
+    if (key == conditions.unreadable_key) co_return fail(Code::unavailable, "injected");
+    co_return co_await delayed(context, shared_.get(context, key, options));
   }
   std::unique_ptr<Listing> list(const ListOptions& options) override {
     ListOptions small_pages = options;

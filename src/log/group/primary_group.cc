@@ -264,7 +264,12 @@ Result<RowFinder> PrimaryGroup::finder_of(const std::string& key) const {
   }
   return [name = *std::move(older)](const Rows& rows) -> Result<OptionalRow> {
     GODWIT_TRY(OptionalRow version, find_older_version(rows, name.key, name.id));
-    return version ? version : rows.find({format::RETAINED, name.key, version_subkey(name.id)});
+    if (version) return version;
+    // A version can become current and be replaced again between two lookups of a caller.
+    GODWIT_TRY(version, rows.find({.key = name.key}));
+    if (version && !name.id.empty() && version->attributes().version_id() == name.id)
+      return version;
+    return rows.find({format::RETAINED, name.key, version_subkey(name.id)});
   };
 }
 

@@ -120,12 +120,16 @@ Task<void> Importer::write(const Context& context, Decision decision) {
 Task<ExternalChange> Importer::review_at_target(const Context& context, const Finding& finding) {
   if (!finding.object) co_return ExternalChange::kept;
   if (parts_.others == nullptr) co_return fail(primary_has_moved());
+  const bool is_ours = is_body_id_of(body_id_of(*finding.object), options_.group, finding.key);
+  // A dead process may have staged the object for an entry that is still on its way.
+  if (is_ours && (!parts_.others->has_caught_up() || may_change(parts_.journal, finding.key)))
+    co_return fail(Code::unavailable, "the store has not caught up with the primary");
   format::Row version = version_of(row_of(*finding.object));
   version.mutable_body()->set_id(stranger_id(options_.store, *finding.object));
   format::Row item = review_item(std::move(version));
   // The earlier objects of a new target are no changes, and neither are godwit's own.
   item.set_awaits_replay(options_.submits_changes && !parts_.journal.notes().is_filling() &&
-                         !is_body_id_of(body_id_of(*finding.object), options_.group, finding.key));
+                         !is_ours);
   if (item.awaits_replay() && !finding.is_uninstalled && !finding.is_missing)
     item.set_replaces(std::string(body_id_in(finding.row)));
   GODWIT_CO_CHECK(co_await parts_.others->add_review_item(context, item));

@@ -57,10 +57,8 @@ class Installer::Pass {
     const bool may_differ = options.has_other_writers || options.submits_changes ||
                             next_install_step(recorded) == InstallStep::fetch;
     // A missing body may have been at the name all along, as in a prefilled target.
-    const bool drops_missing = find_body([](const Location& body) {
-                                 return body.is_missing() && body.role() == Location::OBSOLETE;
-                               }) != nullptr;
-    is_seen_ = is_settled() && !drops_missing && (is_installed(recorded) || !may_differ);
+    const bool misses_body = find_body(&Location::is_missing) != nullptr;
+    is_seen_ = is_settled() && !misses_body && (is_installed(recorded) || !may_differ);
     while (true) {
       if (is_seen_ && !stranger_) GODWIT_CO_CHECK(co_await repair_damage());
       const NameFacts facts = gather_facts();
@@ -288,8 +286,13 @@ class Installer::Pass {
     // A late request can put a version back that has long had its spare, so is not among the
     // bodies.
     GODWIT_CO_TRY(auto known, co_await parts_.catalog.locate(context_, id));
-    if (known && known->key() == key_ && is_held(*known))
-      co_return &state_.bodies.emplace_back(*std::move(known));
+    if (known && known->key() == key_ && is_held(*known)) {
+      if (known->role() != Location::CURRENT)
+        co_return &state_.bodies.emplace_back(*std::move(known));
+      // A target has applied the body's entry since the pass began.
+      GODWIT_CO_CHECK(co_await read_state());
+      co_return co_await identify();
+    }
     // A backup tool, a mirror tool or `touch` has changed the ID or the ETag.
     for (Location& body : state_.bodies) {
       if (!body.has_name() && body.role() != Location::CURRENT) continue;

@@ -13,6 +13,9 @@ class OtherStores {
   /// Returns true if a complete store is open whose log names another primary than this store.
   /// Errors: the catalogs'.
   [[nodiscard]] virtual Task<bool> can_refill(const Context& context) = 0;
+  /// Returns true if this store follows a primary, and has applied the entries that were committed
+  /// when that began.
+  [[nodiscard]] virtual bool has_caught_up() const = 0;
   /// Opens a body at any other store, and verifies it with the checksums in `body`.
   /// Errors: not_found if no store has the body; the error of a possible holder.
   [[nodiscard]] virtual Task<GetResult> open(const Context& context, const format::Body& body,

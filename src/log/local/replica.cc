@@ -1,6 +1,7 @@
 #include "log/local/replica.h"
 
 #include "log/decide/attributes.h"
+#include "log/local/resuming_body.h"
 #include "replica/format/marker.h"
 #include "replica/format/operation.h"
 #include "store/errors.h"
@@ -31,37 +32,18 @@ Error blame_store(Error error) {
   return Error(Code::unavailable, error.message()).caused_by(error).at(error.where());
 }
 
-/// Returns false if a read can return bytes before their check, so that it cannot be resumed.
-bool is_verified_before_release(const format::Body& body) {
-  return !body.block_checksums().empty() &&
-         body.size() <= transfer::BlockChecksums::kMaxBlocks * kMiB;
+/// Opens an inline body, whose segment may not be in the store yet.
+Result<GetResult> open_bytes(const format::Body& body, std::string_view bytes,
+                             const std::optional<ByteRange>& range) {
+  transfer::BlockChecksums checksums;
+  checksums.update(as_bytes(bytes));
+  if (!body.block_checksums().empty() && checksums.encode() != body.block_checksums())
+    return no_such_object();
+  GODWIT_TRY(const ByteRange part, resolve_range({.range = range}, bytes.size()));
+  return GetResult{
+      .info = {.size = bytes.size()},
+      .body = std::make_unique<MemoryBody>(std::string(bytes.substr(part.offset, part.size)))};
 }
-
-/// Continues from another source, once, when the first one turns out to be damaged.
-class ResumingBody final : public Body {
- public:
-  using Resume = std::function<Task<GetResult>(ByteRange rest, Error damage)>;
-
-  ResumingBody(std::unique_ptr<Body> source, ByteRange range, Resume resume)
-      : source_(std::move(source)), rest_(range), resume_(std::move(resume)) {}
-
-  Task<std::size_t> read(MutableByteSpan into) override {
-    Result<std::size_t> count = co_await source_->read(into);
-    if (!count && count.error().code() == Code::corrupted && resume_ && rest_.size > 0) {
-      const Resume resume = std::exchange(resume_, nullptr);
-      GODWIT_CO_TRY(GetResult other, co_await resume(rest_, std::move(count).error()));
-      source_ = std::move(other.body);
-      count = co_await source_->read(into);
-    }
-    rest_ = {rest_.offset + count.value_or(0), rest_.size - count.value_or(0)};
-    co_return count;
-  }
-
- private:
-  std::unique_ptr<Body> source_;
-  ByteRange rest_;
-  Resume resume_;
-};
 
 }  // namespace
 
@@ -416,6 +398,7 @@ Task<GetResult> Replica::open_body(const Context& context, const format::Body& b
   for (std::string missing_at;;) {
     std::optional<Location> location;
     if (const StagedBody* const staged = journal_->bodies().find_staged(body.id())) {
+      if (!staged->inline_bytes.empty()) co_return open_bytes(body, staged->inline_bytes, range);
       location = staged->location;
     } else {
       GODWIT_CO_TRY(location, co_await catalog_.locate(context, body.id()));

@@ -53,6 +53,10 @@ bool Follower::is_current() const {
   return session_ && journal().applied().end().epoch == last_session_.epoch;
 }
 
+bool Follower::has_caught_up() const {
+  return is_current() && latest_.number > 0 && journal().applied().end().index >= first_commit_;
+}
+
 bool Follower::has_reached(const Position& commit) const {
   return promised() == commit.epoch && journal().applied().contains(commit) &&
          last_flushed_ <= commit && !journal().notes().is_filling();
@@ -190,6 +194,7 @@ Task<void> Follower::append(const Context& context, Append message) {
     interrupt();
     co_return received;
   }
+  if (latest_.number == 0) first_commit_ = message.commit;
   latest_ = std::move(message);
   drop_abandoned();
   journal().commit(latest_.commit);
@@ -379,16 +384,27 @@ asio::awaitable<void> Follower::watch_filling(Context context) {
     co_return;
   const Position adopted{last_session_.epoch, latest_.adopted};
   const std::string counter(kMissingUsage);
+  std::optional<WallTime> working_since;
+  // As in `gives_up`, any error makes a hole if it lasts while both stores work.
+  const auto is_hole = [&](const auto& refused) {
+    const auto& [error, since, next_attempt, lacks_body] = refused.second;
+    if (error.code() == Code::corrupted || error.reason() == Reason::hole) return true;
+    return lacks_body && error.code() != Code::throttled && working_since &&
+           world_.wall_now() - std::max(since, *working_since) >= 1min;
+  };
   for (Duration pause = 10ms; co_await context.sleep(pause);
        pause = std::min<Duration>(2 * pause, 1s)) {
+    if (!parts_.primary().is_available() || !parts_.self.is_available()) {
+      working_since.reset();
+    } else if (!working_since) {
+      working_since = world_.wall_now();
+      replica.installer().retry_refusals();
+    }
     const bool has_rows = journal().applied().contains(adopted);
     const Result<catalog::Usage> missing = co_await replica.catalog().usage(context, counter);
     if (!missing) continue;
     missing_ = *missing;
-    const auto holes = std::ranges::count_if(replica.installer().refusals(), [](const auto& each) {
-      const Error& error = each.second.error;
-      return error.code() == Code::corrupted || error.reason() == Reason::hole;
-    });
+    const auto holes = std::ranges::count_if(replica.installer().refusals(), is_hole);
     if (!has_rows || std::cmp_greater(missing_.objects, holes)) continue;
     format::Notes change;
     change.set_is_filling(false);

@@ -56,6 +56,8 @@ class Follower final : public Target {
   void add_counts(StoreReport& report) const;
   /// Returns true if the store follows a primary, and has applied an entry of that epoch.
   [[nodiscard]] bool is_current() const;
+  /// See OtherStores::has_caught_up.
+  [[nodiscard]] bool has_caught_up() const;
   /// Returns true if the catalog shows the primary's entries up to `commit`, and only commits.
   [[nodiscard]] bool has_reached(const Position& commit) const;
   /// Returns the last entry that may have been applied without a commit.
@@ -97,6 +99,7 @@ class Follower final : public Target {
   SessionId last_session_;
   std::optional<CancelSource> session_;  ///< absent between two sessions
   Append latest_;                        ///< without its entries
+  std::uint64_t first_commit_ = 0;       ///< in the session's first message
   std::optional<RowComparer> comparer_;
   std::vector<Delivery> pieces_;  ///< of an entry that lacks its last piece
 

@@ -1,6 +1,7 @@
 #include "log/primary/member.h"
 
 #include "base/described.h"
+#include "log/local/resuming_body.h"
 
 namespace godwit::log {
 namespace {
@@ -28,6 +29,69 @@ Candidate candidate_of(const Peer& store, const std::optional<LogState>& log) {
   candidate.received = log->received().end();
   return candidate;
 }
+
+/// The rest of the group, from the view of one member.
+class Member::Others final : public OtherStores {
+ public:
+  explicit Others(Member& self) : self_(self) {}
+
+  Task<bool> can_refill(const Context& context) override {
+    const Context limited = context.with_timeout(self_.options_.check_timeout);
+    for (Peer* const other : self_.group_.peers()) {
+      if (other == &self_) continue;
+      const Result<LogState> log = co_await other->describe(limited);
+      if (log && !log->is_filling && log->record && log->record->primary() != self_.name())
+        co_return true;
+    }
+    co_return false;
+  }
+
+  bool has_caught_up() const override {
+    return self_.follower_ && self_.follower_->has_caught_up();
+  }
+
+  Task<GetResult> open(const Context& context, const format::Body& body,
+                       const std::optional<ByteRange>& range) override {
+    return open_except(context, body, {self_.name()}, range);
+  }
+
+  Task<void> add_review_item(const Context& context, const format::Row& item) override {
+    return self_.group_.peers().front()->keep_for_review(context, item);
+  }
+
+ private:
+  Task<GetResult> open_except(Context context, format::Body body, Names omitted,
+                              std::optional<ByteRange> range) {
+    Result<GetResult> result = no_such_object();
+    for (Peer* const other : self_.group_.peers()) {
+      if (has_name(omitted, other->name())) continue;
+      Result<GetResult> object = unavailable_store(*other);
+      if (other->is_readable()) object = co_await other->open_body(context, body, range);
+      if (object && is_verified_before_release(body)) {
+        omitted.push_back(other->name());
+        const auto resume = [=, this](ByteRange rest, Error damage) -> Task<GetResult> {
+          Result<GetResult> next = co_await open_except(context, body, omitted, rest);
+          co_return next ? std::move(next) : fail(std::move(damage));
+        };
+        const ByteRange part =
+            resolve_range({.range = range}, body.size()).value_or(ByteRange{0, body.size()});
+        object->body = std::make_unique<ResumingBody>(std::move(object->body), part, resume);
+      }
+      if (object) co_return object;
+      if (object.error().code() != Code::not_found) result = std::move(object);
+    }
+    co_return result;
+  }
+
+  Member& self_;
+};
+
+Member::Member(World& world, Group& group, Replica::Resources resources, MemberOptions options)
+    : world_(world),
+      group_(group),
+      others_(std::make_unique<Others>(*this)),
+      resources_(resources),
+      options_(std::move(options)) {}
 
 asio::awaitable<void> Member::run(Context context) {
   while (context.check()) {
@@ -107,7 +171,7 @@ Task<void> Member::open_replica(const Context& context) {
   // Opening a store would displace the process that has taken over.
   if (std::ranges::any_of(group_.members(), &Member::is_displaced))
     co_return fail(Code::precondition_failed, "another process has opened the group for writing");
-  resources_.others = group_.peers().size() > 1 ? this : nullptr;
+  resources_.others = group_.peers().size() > 1 ? others_.get() : nullptr;
   GODWIT_CO_TRY(auto opened, co_await Replica::open(context, resources_, options_.replica));
   if (replica_) earlier_.emplace_back(std::move(replica_), std::move(follower_));
   replica_ = std::move(opened);
@@ -115,7 +179,7 @@ Task<void> Member::open_replica(const Context& context) {
   const auto primary = [this]() -> Peer& { return *group_.peers().front(); };
   const auto on_change = [this] { notify(); };
   follower_ = std::make_unique<Follower>(
-      world_, Follower::Parts{*replica_, *this, *this, resources_.failures, primary, on_change});
+      world_, Follower::Parts{*replica_, *this, *others_, resources_.failures, primary, on_change});
   replica_->journal().observe_progress(on_change);
   co_return Result<void>();
 }
@@ -239,33 +303,6 @@ Task<void> Member::save_last_epoch(const LastEpoch& last) {
   batch.put(std::string(kLastEpoch), pack(last.epoch.number, last.epoch.id, last.primary));
   co_return co_await run_blocking(
       world_, [&] { return resources_.database.write(batch, kv::Durability::now); });
-}
-
-Task<bool> Member::can_refill(const Context& context) {
-  const Context limited = context.with_timeout(options_.check_timeout);
-  for (Peer* const other : group_.peers()) {
-    if (other == this) continue;
-    const Result<LogState> log = co_await other->describe(limited);
-    if (log && !log->is_filling && log->record && log->record->primary() != name()) co_return true;
-  }
-  co_return false;
-}
-
-Task<GetResult> Member::open(const Context& context, const format::Body& body,
-                             const std::optional<ByteRange>& range) {
-  Result<GetResult> result = no_such_object();
-  for (Peer* const other : group_.peers()) {
-    if (other == this) continue;
-    Result<GetResult> object = unavailable_store(*other);
-    if (other->is_readable()) object = co_await other->open_body(context, body, range);
-    if (object) co_return object;
-    if (object.error().code() != Code::not_found) result = std::move(object);
-  }
-  co_return result;
-}
-
-Task<void> Member::add_review_item(const Context& context, const format::Row& item) {
-  return group_.peers().front()->keep_for_review(context, item);
 }
 
 }  // namespace godwit::log

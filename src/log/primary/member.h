@@ -7,7 +7,7 @@ namespace godwit::log {
 
 /// A store of this process. Opens the store's replica as soon as possible, and keeps checking the
 /// store. Thread safety: engine executor only.
-class Member final : public Peer, private OtherStores {
+class Member final : public Peer {
  public:
   /// The member's group.
   class Group {
@@ -22,8 +22,7 @@ class Member final : public Peer, private OtherStores {
   };
 
   /// `group` and the resources must outlive this object.
-  Member(World& world, Group& group, Replica::Resources resources, MemberOptions options)
-      : world_(world), group_(group), resources_(resources), options_(std::move(options)) {}
+  Member(World& world, Group& group, Replica::Resources resources, MemberOptions options);
 
   /// Opens and checks the store until `context` is cancelled, or the store has left.
   [[nodiscard]] asio::awaitable<void> run(Context context);
@@ -85,10 +84,7 @@ class Member final : public Peer, private OtherStores {
   [[nodiscard]] Task<void> save_last_epoch(const LastEpoch& last);
 
  private:
-  Task<bool> can_refill(const Context& context) override;
-  Task<GetResult> open(const Context& context, const format::Body& body,
-                       const std::optional<ByteRange>& range) override;
-  Task<void> add_review_item(const Context& context, const format::Row& item) override;
+  class Others;
 
   [[nodiscard]] Task<void> open_replica(const Context& context);
   [[nodiscard]] Task<void> check(const Context& context);
@@ -97,6 +93,7 @@ class Member final : public Peer, private OtherStores {
 
   World& world_;
   Group& group_;
+  const std::unique_ptr<OtherStores> others_;
   Replica::Resources resources_;
   MemberOptions options_;
   /// Calls in flight may still use these closed replicas.

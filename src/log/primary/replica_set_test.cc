@@ -410,6 +410,22 @@ TEST_F(Group, an_initial_sync_adopts_equal_objects_and_reviews_the_others) {
   EXPECT_THAT(review(), ElementsAre(Pair("k2", "another")));
 }
 
+TEST_F(Group, an_initial_sync_skips_an_object_that_a_working_primary_cannot_read) {
+  for (const char* const key : {"k1", "k2"}) plant("a", key, "theirs");
+  policy.mode = Mode::async;
+  start({"a"});
+  view("a").conditions.unreadable_key = "k1";
+  ASSERT_TRUE(finish(set->add(context, connect("b"))));
+  sleep(10s);
+  set_away("a", true);
+  sleep(5min);
+  EXPECT_TRUE(set->find("b").value()->is_filling());
+  set_away("a", false);
+  sleep(3min);
+  EXPECT_FALSE(set->find("b").value()->is_filling());
+  EXPECT_EQ(set->find("b").value()->report().holes, 1);
+}
+
 TEST_F(Group, a_body_that_the_primary_has_lost_comes_back_from_a_target) {
   start({"a", "b"});
   ASSERT_TRUE(finish(put("k", "precious")));
