@@ -135,7 +135,7 @@ void OwnNames::prune(std::string path) const {
     const std::string key = key_of_name(path.substr(options.root.size() + 1)) + "/";
     const bool may_be_key = options.collisions == OnCollision::escape && is_folder_key(key);
     if (may_be_key && tree_.disk().stat(tree_.path_of(escaping::escaped_name(key)))) return;
-    tree_.forget_durable_dirs(path);
+    tree_.durable_dirs_.forget(path);
     if (!tree_.disk().remove_directory(path)) return;
   }
 }

@@ -17,14 +17,6 @@
 namespace godwit::file {
 namespace {
 
-/// Maximum number of directories remembered as already fsynced. When full, the set is cleared.
-constexpr std::size_t kMaxDurableDirs = 10'000;
-
-std::string parent_of(const std::string& path) {
-  const std::size_t slash = path.find_last_of('/');
-  return slash == 0 || slash == std::string::npos ? "/" : path.substr(0, slash);
-}
-
 std::unexpected<Error> no_file() {
   return fail(Code::not_found, "there is no such object: the path is not a regular file");
 }
@@ -376,6 +368,7 @@ Result<std::unique_ptr<File>> Tree::unnamed(const std::string& key, const Tree* 
 }
 
 Result<void> Tree::make_directories(const std::string& key, const Tree* model_tree) const {
+  durable_dirs_.expect_creation(parent_of(path_of(key)));
   if (model_tree == nullptr) return disk_.make_directory(parent_of(path_of(key)), Access::shared);
   for (std::size_t end = 0; end != std::string::npos; end = key.find('/', end + 1)) {
     const std::string directory = key.substr(0, end);
@@ -390,6 +383,7 @@ Result<void> Tree::make_directories(const std::string& key, const Tree* model_tr
 }
 
 Result<void> Tree::make_staging_directory() const {
+  durable_dirs_.expect_creation(own_path("tmp"));
   // Other users must not be able to read files that are still being written.
   GODWIT_CHECK(disk_.make_directory(own_path("tmp"), Access::owner_only));
   learn_case(own_path("tmp"));
@@ -498,7 +492,7 @@ bool Tree::remove_empty_tree(const std::string& directory) const {
     return entry.type == FileType::directory && remove_empty_tree(directory + "/" + entry.name);
   });
   if (!has_no_files) return false;
-  forget_durable_dirs(directory);
+  durable_dirs_.forget(directory);
   return disk_.remove_directory(directory).has_value();
 }
 
@@ -515,26 +509,6 @@ Result<bool> Tree::is_on_root_device(const FileStat& staged) const {
   }
   device_ = root.device;
   return staged.device == root.device;
-}
-
-// Fsyncs `directory` and its ancestors, since a file is durable only if its whole path is. An
-// ancestor may be new and unsynced, created by this put, a concurrent put or a crashed process.
-Result<void> Tree::sync_names(std::string directory) const {
-  std::vector<std::string> synced;
-  for (;;) {
-    const Result<void> done = disk_.sync_directory(directory);
-    // The directories above the root may be unreadable, so ignore errors there.
-    if (!done && directory.size() >= options_.root.size()) return done;
-    const std::lock_guard lock(mutex_);
-    if (durable_dirs_.contains(directory)) break;
-    synced.push_back(directory);
-    if (directory == "/") break;
-    directory = parent_of(directory);
-  }
-  const std::lock_guard lock(mutex_);
-  if (durable_dirs_.size() > kMaxDurableDirs) durable_dirs_.clear();
-  durable_dirs_.insert(synced.begin(), synced.end());
-  return {};
 }
 
 /// Gives the staging file the path `key`, unless that path collides with another key.
@@ -719,13 +693,7 @@ Result<PutResult> Tree::commit_beside(StagingFile& staged, const std::string& ke
 void Tree::forget_root() const {
   case_ = Case::unknown;
   has_unnamed_ = true;
-  const std::lock_guard lock(mutex_);
-  durable_dirs_.clear();
-}
-
-void Tree::forget_durable_dirs(const std::string& directory) const {
-  const std::lock_guard lock(mutex_);
-  durable_dirs_.erase(directory);
+  durable_dirs_.forget_all();
 }
 
 Result<void> Tree::remove(const std::string& key) const {

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "store/disk_reserve.h"
+#include "store/file/file_durable_dirs.h"
 #include "store/file/file_metadata.h"
 #include "store/file/file_name.h"
 #include "store/file/file_own_names.h"
@@ -153,7 +154,9 @@ class Tree {
                                          const PutOptions& options) const;
   /// Makes the entries of `directory` durable, and the path that leads to it. Costs one sync, plus
   /// one per ancestor on the first call for a directory.
-  [[nodiscard]] Result<void> sync_names(std::string directory) const;
+  [[nodiscard]] Result<void> sync_names(std::string directory) const {
+    return durable_dirs_.sync(std::move(directory));
+  }
   /// Makes all changes so far durable, with one `syncfs`. That includes a killed process's changes.
   [[nodiscard]] Result<void> flush() const;
   /// Removes the file and any directories that become empty. Fails with Outcome::unknown if the
@@ -196,7 +199,6 @@ class Tree {
                                                  const FileStat& replaced) const;
   [[nodiscard]] Result<void> move_into_place(StagingFile& staged, const std::string& key,
                                              OnExisting on_existing) const;
-  void forget_durable_dirs(const std::string& directory) const;
 
   std::unique_ptr<Root> root_;
   Disk& disk_;
@@ -211,9 +213,7 @@ class Tree {
   mutable std::atomic<std::uint64_t> device_ = 0;  // the root's device; 0 until known
   /// Makes the check for a name in another case atomic with the creation of a name.
   mutable std::mutex case_mutex_;
-  mutable std::mutex mutex_;
-  /// Directories whose entire path is known to be durable.
-  mutable std::set<std::string> durable_dirs_;
+  mutable DurableDirectories durable_dirs_{disk_, options_.root};
 };
 
 /// Writes `bytes` to the file `key` at `offset`, and syncs the file unless the policy is `never`.
