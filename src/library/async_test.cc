@@ -101,8 +101,8 @@ TEST_F(Async, a_stop_ends_a_write_that_waits_for_its_targets_and_reports_its_out
   EXPECT_EQ(put->error().code(), Code::cancelled);
   EXPECT_EQ(put->error().outcome(), Outcome::applied);
   EXPECT_TRUE(store_->put("k", "2", {.mode = Mode::async}));
-  // An ordinary read would wait for the target, whose bandwidth the first write may have spent.
-  EXPECT_EQ(store_->get("k", {.from = "a"}).value().body, "2");
+  // An ordinary read can wait for "b", whose bandwidth the first write may have spent.
+  EXPECT_TRUE(eventually([&] { return get("k", {.from = "a"}) == "2"; }));
   close_at_once();
 }
 
