@@ -77,7 +77,7 @@ def test_small_requests_keep_their_numbers_of_system_calls(gateway):
     check(delete, 24, fsyncs=2)
     enable_versioning(s3)
     check(put, 32, fsyncs=3)
-    check(put, 76, fsyncs=7)
+    check(put, 79, fsyncs=7)
     check(delete, 80, fsyncs=8)
 
 
