@@ -1,9 +1,9 @@
 """The S3 gateway with failing stores and stalled clients."""
 import collections
 import contextlib
+import time
 
 import pytest
-from botocore.exceptions import ClientError
 
 from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE, break_store, remove_store
 from support.fake_s3 import FakeS3, drop_response, refuse
@@ -42,18 +42,21 @@ def test_a_store_error_is_not_mistaken_for_a_missing_object(gateway, primary):
     assert gateway.s3.list_objects_v2(Bucket="bucket", Prefix="k/")["KeyCount"] == 1
 
 
-def test_a_completion_whose_response_is_lost_is_recognized_by_its_write_id(gateway, primary, tmp_path):
+@pytest.mark.parametrize("delay", [0, 2.5], ids=["at_once", "after_the_status"])
+def test_a_completion_whose_response_is_lost_is_recognized_by_its_write_id(
+        gateway, primary, tmp_path, delay):
     completions = []
 
     def drop_from_the_completion_on(request):
         """Also drops the response to the HEAD with which the S3 driver checks the outcome."""
         if request.method == "POST" and "uploadId" in request.query:
+            time.sleep(0 if completions else delay)
             completions.append(request.number)
         return completions and request.key == "parts" and drop_response
 
     primary.rules.append(drop_from_the_completion_on)
     parts = [noise(6 * MIB), noise(5 * MIB), b"rest"]
-    with pytest.raises(ClientError, match="ServiceUnavailable"):  # The status may be sent early.
+    with raises_s3_error(503, "ServiceUnavailable"):
         gateway.upload("parts", parts)
     primary.rules.clear()
     eventually((tmp_path / "dir/parts").exists)

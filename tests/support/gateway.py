@@ -7,6 +7,7 @@ import random
 import re
 import ssl
 import urllib.parse
+import xml.etree.ElementTree
 
 import boto3
 import botocore.auth
@@ -48,23 +49,37 @@ def multipart_etag_of(parts):
     return f'"{hashlib.md5(digests).hexdigest()}-{len(parts)}"'
 
 
+def _read_late_error(http_response, parsed, **_):
+    """Fills in an error that has followed an early status 200, which an old botocore leaves out."""
+    if http_response.status_code >= 300 and "Error" not in parsed:
+        document = xml.etree.ElementTree.fromstring(http_response.content)
+        parsed["Error"] = {field.tag: field.text for field in document}
+
+
 def client_of(endpoint, key=KEY, secret=SECRET, verify=None, **config):
     """Returns a boto3 client that never retries."""
     defaults = {"retries": {"total_max_attempts": 1}, "proxies": {},
                 "read_timeout": DEFAULT_TIMEOUT}
-    return boto3.client("s3", endpoint_url=endpoint, region_name="us-east-1", verify=verify,
-                        aws_access_key_id=key, aws_secret_access_key=secret,
-                        config=botocore.config.Config(**{**defaults, **config}))
+    client = boto3.client("s3", endpoint_url=endpoint, region_name="us-east-1", verify=verify,
+                          aws_access_key_id=key, aws_secret_access_key=secret,
+                          config=botocore.config.Config(**{**defaults, **config}))
+    client.meta.events.register("after-call.s3", _read_late_error)
+    return client
 
 
 @contextlib.contextmanager
 def raises_s3_error(status, code, message=""):
-    """Asserts that the block fails with this HTTP status, S3 error code and message fragment."""
+    """Asserts that the block fails with this HTTP status, S3 error code and message fragment.
+
+    A slow request sends its status before its outcome is known, so that status is not checked.
+    """
     with pytest.raises(botocore.exceptions.ClientError) as caught:
         yield
     response = caught.value.response
-    actual = response["ResponseMetadata"]["HTTPStatusCode"], response["Error"]["Code"]
-    assert actual == (status, code), response
+    head = response["ResponseMetadata"]
+    is_late = head["HTTPHeaders"].get("transfer-encoding") == "chunked"
+    assert response["Error"]["Code"] == code, response
+    assert is_late or head["HTTPStatusCode"] == status, response
     assert message in response["Error"]["Message"], response
 
 
