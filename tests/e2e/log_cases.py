@@ -387,12 +387,12 @@ def test_a_versioned_overwrite_needs_at_most_four_fsyncs(disks):
             disks.put(key, os.urandom(4096))
         disks.put("barrier", body := os.urandom(16))
         wait_for_content(disks.home / "a/bucket/barrier", body)
-        return len(re.findall(r"sync\(", trace.read_text()))
+        return len(re.findall(r"sync(?:fs)?\(", trace.read_text()))
 
     del disks.stores["b"]
     keys, trace = [f"folder/{number}" for number in range(60)], disks.home / "trace"
     disks.configure(group="", s3='new_buckets_in = "g"\n')
-    disks.daemon.start(under=(require("strace"), "-D", "-fy", "-e", "trace=fsync,fdatasync", "-o", trace))
+    disks.daemon.start(under=(require("strace"), "-D", "-fy", "-e", "trace=/sync", "-o", trace))
     disks.s3 = client_of(disks.endpoint)
     disks.s3.create_bucket(Bucket="bucket")
     disks.s3.put_bucket_versioning(Bucket="bucket", VersioningConfiguration={"Status": "Enabled"})

@@ -1,5 +1,7 @@
 #include "store/file/file_batches.h"
 
+#include <map>
+
 #include "store/file/file_key.h"
 #include "store/traffic.h"
 
@@ -10,7 +12,8 @@ using Puts = std::vector<std::shared_ptr<const SmallPut>>;
 /// An absent result leaves the put to its caller.
 using Results = std::vector<std::optional<Result<PutResult>>>;
 
-constexpr std::size_t kMinBatchSize = 8;
+/// Fewer puts do not justify a `syncfs`, and share only the syncs of their folders.
+constexpr std::size_t kMinLargeBatchSize = 8;
 constexpr std::size_t kMaxBatchSize = 64;
 constexpr Duration kGatherTime = std::chrono::milliseconds(1);
 constexpr Duration kSlowBatch = std::chrono::seconds(1);
@@ -39,23 +42,30 @@ bool share_syncs(const Tree& tree, const FileStat& root, StagingFile& staged,
 
 Results write_together(const Tree& tree, const Puts& puts) {
   Results results(puts.size());
+  const bool is_large = puts.size() >= kMinLargeBatchSize;
   const Result<FileSystem> system = tree.disk().file_system(tree.path_of(""));
   const Result<FileStat> root = tree.disk().stat(tree.path_of(""));
-  if (!system || !system->has_sync_all || !root) return results;
+  if (!system || !root || (is_large && !system->has_sync_all)) return results;
   std::vector<std::optional<StagingFile>> files(puts.size());
   for (std::size_t i = 0; i < puts.size(); ++i) {
     const auto operation = tree.root().begin_operation();
     Result<StagingFile> staged = stage_small(tree, *puts[i]);
-    if (staged && share_syncs(tree, *root, *staged, puts[i]->options))
+    if (staged && share_syncs(tree, *root, *staged, puts[i]->options) &&
+        (is_large || staged->file->sync()))
       files[i].emplace(*std::move(staged));
   }
-  if (!tree.flush()) return results;
+  if (is_large && !tree.flush()) return results;
+  std::map<std::string, std::vector<std::size_t>> by_folder;  // "" stands for all folders
   for (std::size_t i = 0; i < puts.size(); ++i) {
     if (files[i]) results[i] = tree.commit(*files[i], puts[i]->key, puts[i]->options);
+    if (results[i] && *results[i])
+      by_folder[is_large ? "" : parent_of(tree.path_of(puts[i]->key))].push_back(i);
   }
-  const Result<void> synced = tree.flush();
-  for (auto& result : results) {
-    if (!synced && result && *result) result = fail(Error(synced.error()).with(Outcome::unknown));
+  for (const auto& [folder, written] : by_folder) {
+    const Result<void> synced = is_large ? tree.flush() : tree.sync_names(folder);
+    if (synced) continue;
+    for (const std::size_t i : written)
+      results[i] = fail(Error(synced.error()).with(Outcome::unknown));
   }
   return results;
 }
@@ -87,7 +97,7 @@ asio::awaitable<void> PutBatches::run_batch(const Context& context) {
   waiting_.erase(waiting_.begin(), end);
 
   Result<Results> results = Results(batch.size());
-  if (batch.size() >= kMinBatchSize) {
+  if (batch.size() > 1) {
     Puts puts;
     BlockingCall call{.traffic = Traffic::writes, .if_abandoned = Outcome::unknown};
     for (const Waiter* const waiter : batch)

@@ -21,7 +21,8 @@ struct SmallPut {
 [[nodiscard]] Result<PutResult> write_small(const Tree& tree, const SmallPut& put);
 
 /// Lets concurrent background puts share two `syncfs` calls, instead of needing two fsyncs each:
-/// one call before the files get their names, and one afterwards. The guarantees stay the same.
+/// one call before the files get their names, and one afterwards. A few puts share only the
+/// syncs of their folders. The guarantees stay the same.
 ///
 /// `syncfs` also waits for the data of other programs. After a slow batch, each put therefore syncs
 /// on its own for a while. Thread safety: event loop thread only.

@@ -63,7 +63,7 @@ struct StagingFile {
   std::string spare_path;     ///< temporary name, used if the file has to be renamed into place
   bool described = false;     ///< the object's metadata is already written
   bool synced = false;        ///< with Fsync::batch: the data is already durable
-  bool shares_syncs = false;  ///< The caller calls `flush` before and after `commit`.
+  bool shares_syncs = false;  ///< The caller syncs the file before `commit`, and then its name.
   bool is_beside = false;     ///< the file comes from `stage_beside`
   /// The source tree of a copy. New directories get the permissions of the same paths there. If
   /// null, the umask applies.

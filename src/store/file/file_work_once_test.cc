@@ -208,14 +208,20 @@ TEST(PackedPartsAndPowerLoss, keep_what_was_acknowledged_and_leak_nothing) {
   }
 }
 
-TEST(BackgroundPutsAndPowerLoss, keep_what_was_acknowledged_and_damage_no_file) {
-  constexpr std::size_t kPuts = 10;
+/// The parameter is the number of concurrent puts.
+using BackgroundPutsAndPowerLoss = testing::TestWithParam<std::size_t>;
+INSTANTIATE_TEST_SUITE_P(Batches, BackgroundPutsAndPowerLoss, testing::Values(3, 10));
+
+TEST_P(BackgroundPutsAndPowerLoss, keep_what_was_acknowledged_and_damage_no_file) {
+  const std::size_t count = GetParam();
   bool is_complete = false;
   for (std::uint64_t call = 0; !is_complete; ++call) {
     SCOPED_TRACE(call);
     GroupDirectory d(call);
     const std::string data(2000, 'x');
-    const auto key_of = [](std::size_t i) { return "folder/" + std::to_string(i); };
+    const auto key_of = [](std::size_t i) {
+      return "folder" + std::to_string(i % 2) + "/" + std::to_string(i);
+    };
     const auto put = [&](std::string key) -> Task<PutResult> {
       ViewBody body(as_bytes(data));
       const PutOptions options{.metadata = {.content_type = "new"}, .is_background = true};
@@ -223,14 +229,14 @@ TEST(BackgroundPutsAndPowerLoss, keep_what_was_acknowledged_and_damage_no_file) 
     };
     ASSERT_TRUE(d.put(key_of(0), "old", "old"));
     d.lose_power_at(call);
-    std::array<Result<PutResult>, kPuts> results;
+    std::vector<Result<PutResult>> results(count);
     TaskGroup puts(d.world.executor());
-    for (std::size_t i = 0; i < kPuts; ++i) puts.spawn(store_result(put(key_of(i)), results.at(i)));
+    for (std::size_t i = 0; i < count; ++i) puts.spawn(store_result(put(key_of(i)), results.at(i)));
     ASSERT_TRUE(d.world.run(puts.join()));
     is_complete = std::ranges::all_of(results, &Result<PutResult>::has_value);
     d.disk.crash(Crash::power);
     d.restart();
-    for (std::size_t i = 0; i < kPuts; ++i) {
+    for (std::size_t i = 0; i < count; ++i) {
       const std::string found = d.read(key_of(i));
       const std::string before = i == 0 ? "old" : "absent";
       ASSERT_TRUE(found == data || (!results.at(i) && found == before));
