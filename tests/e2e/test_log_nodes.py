@@ -3,7 +3,9 @@ import re
 
 import pytest
 
-from support.gateway import MIB, noise, raises_s3_error
+from support.daemon import SLOW_PRIMARY_TOLERANCE
+from support.gateway import MIB, etag_of, noise, raises_s3_error
+from support.linked_sites import LinkedSites
 from support.sites import MAIN, client_at, init, start
 from support.wait import eventually
 
@@ -20,6 +22,23 @@ pytestmark = pytest.mark.one_shard
 @pytest.fixture(autouse=True)
 def on_the_log(set_test_hook):
     set_test_hook("GODWIT_TEST_CORE", "log")
+
+
+@pytest.mark.parametrize("entry", [0, 1], ids=["at_the_primary", "at_the_target"])
+def test_a_streamed_put_outlasts_a_switchover(make_daemon, entry):
+    with LinkedSites([make_daemon("a"), make_daemon("b")], round_trip=0) as lab:
+        a, b = lab.start(witness=False, group=SLOW_PRIMARY_TOLERANCE).sites
+        body, sent = noise(24 * MIB), lab.count_bytes(a, b)
+        with lab.begin_put(lab.sites[entry], "large", len(body)) as upload:
+            upload.send(body[:12 * MIB])
+            eventually(lambda: sent() > 8 * MIB)
+            a.godwit("switchover", "b", "--yes", "--node", "a")
+            upload.send(body[12 * MIB:])
+            response = upload.getresponse()
+            assert (response.status, response.getheader("ETag")) == (200, etag_of(body))
+        assert lab.is_primary(b) and lab.get(b, "large") == body
+        eventually(lambda: lab.file(a, "large").read_bytes() == body, ignoring=(FileNotFoundError,))
+        assert lab.wait_in_sync().sites[1].get_json(f"{MAIN}/review")["items"] == []
 
 
 def test_an_async_failover_keeps_the_other_buckets_writes_and_then_refuses_writers(sites):  # noqa: F811

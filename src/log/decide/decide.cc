@@ -296,6 +296,15 @@ Row review_item(Row version) {
   return version;
 }
 
+Result<void> put_review_item(Draft& draft, Row item) {
+  GODWIT_TRY(const OptionalRow row, draft.rows.find({format::RECORD, std::string(kEpochKey)}));
+  format::EpochRecord record;
+  if (!row || !record.ParseFromString(row->value()) || record.last_unproven() > 0)
+    item.clear_is_leftover();
+  draft.put(std::move(item));
+  return {};
+}
+
 Row record_row(std::string key, std::string value) {
   Row row;
   row.set_table(format::RECORD);

@@ -11,6 +11,9 @@
 // draft's rows and fill its entry.
 namespace godwit::log {
 
+/// The key of the format::EpochRecord.
+inline constexpr std::string_view kEpochKey = ".godwit/system/epoch";
+
 /// A client's operation, after its body has been staged.
 struct ClientWrite {
   const std::string& key;
@@ -40,6 +43,9 @@ using RowLookup = std::function<Result<OptionalRow>(const RowKey&)>;
 
 /// Returns the review item that keeps the body of `version`. Every store may lack that body.
 [[nodiscard]] format::Row review_item(format::Row version);
+/// Adds a review item, which stays a leftover only if every epoch of the group has had a proof.
+/// Errors: those of the draft's rows.
+[[nodiscard]] Result<void> put_review_item(Draft& draft, format::Row item);
 
 /// Returns the row of the system record `key`.
 [[nodiscard]] format::Row record_row(std::string key, std::string value);

@@ -78,6 +78,11 @@ Task<std::unique_ptr<PrimaryGroup>> PrimaryGroup::open(const Context& context,
   set.observe({std::bind_front(&PrimaryGroup::observe, group.get()),
                std::bind_front(&PrimaryGroup::on_epoch, group.get()),
                std::bind_front(&PrimaryGroup::on_move, group.get()),
+               [&events, &set](const Error& obstacle) {
+                 events.emit({.type = EventType::failover_failed,
+                              .target = set.peers().front()->name(),
+                              .message = obstacle.to_string()});
+               },
                [&own = *group] { return status_of(own.world_, *own.stores_); },
                [&own = *group] { return own.set_aside_; }});
   group->loops_.spawn(group->maintain());
@@ -149,6 +154,13 @@ Task<void> PrimaryGroup::refresh(const Context& context, const std::string& key)
 
 Task<Receipt> PrimaryGroup::apply(const Context& context, const std::string& key,
                                   replica::Operation operation, const WriteParams& options) {
+  ClientStream stream(operation);
+  co_return co_await apply(context, key, operation, options, stream);
+}
+
+Task<Receipt> PrimaryGroup::apply(const Context& context, const std::string& key,
+                                  const replica::Operation& operation, const WriteParams& options,
+                                  ClientStream& stream) {
   const MonoTime begun = world_.mono_now();
   GODWIT_CO_CHECK(check_write(key, options));
   if (is_part_of_completion(key, operation)) co_return Receipt();
@@ -159,22 +171,22 @@ Task<Receipt> PrimaryGroup::apply(const Context& context, const std::string& key
       fresh = co_await replica().importer().wait_until_adopted(context);
     if (!fresh) co_return fail(std::move(fresh).error().with(Outcome::not_applied));
   }
-  const auto* const put = std::get_if<replica::Put>(&operation);
   while (true) {
     GODWIT_CO_TRY(const std::shared_ptr<Leader> leader, co_await stores_->leader(context));
-    Result<Receipt> receipt = co_await write(context, *leader, key, operation, options);
+    Result<Receipt> receipt = co_await write(context, *leader, key, operation, options, stream);
     if (receipt && catalog::kind_of(key).is_user_data) {
       ++metrics_.writes_to_primary;
       metrics_.write_time.add(world_.mono_now() - begun);
     }
-    const bool can_repeat = !receipt && receipt.error().outcome() == Outcome::not_applied &&
-                            (put == nullptr || put->body->is_whole);
+    const bool can_repeat =
+        !receipt && receipt.error().outcome() == Outcome::not_applied && stream.is_unread();
     if (!can_repeat || leader.get() == stores_->current_leader()) co_return receipt;
   }
 }
 
 Task<Receipt> PrimaryGroup::write(const Context& context, Leader& leader, const std::string& key,
-                                  const replica::Operation& operation, const WriteParams& options) {
+                                  const replica::Operation& operation, const WriteParams& options,
+                                  ClientStream& stream) {
   group::Subscriptions subscriptions;
   if (!options.subscriptions.empty() && !unpack(options.subscriptions, subscriptions))
     co_return fail(Code::invalid_argument, "the subscriptions of the write are malformed");
@@ -199,8 +211,11 @@ Task<Receipt> PrimaryGroup::write(const Context& context, Leader& leader, const 
     return is_at_risk ? admitted : Result<void>();
   };
   const Mode mode = options.mode.value_or(stores_->policy().mode);
-  const Result<std::uint64_t> index =
-      co_await leader.write(context, decision, std::move(bodies), mode);
+  const Result<std::uint64_t> index = co_await leader.write(context, decision, bodies, mode);
+  // If the copy is unreadable, the client has to repeat the put.
+  if (!bodies.empty() && leader.has_ended())
+    std::ignore =
+        co_await stream.restart(context, *leader.primary().replica(), std::move(bodies.back()));
   if (!index && index.error().outcome() != Outcome::applied) co_return fail(index.error());
   if (Result<void> confirmed = co_await stores_->confirm(context, leader); !confirmed)
     co_return fail(std::move(confirmed).error().with(Outcome::unknown));
@@ -467,7 +482,7 @@ Task<void> PrimaryGroup::count_review_items() {
   conflicts_ = 0;
   for (const format::Row& item : items) {
     if (is_set_aside(item)) ++set_aside_[item.diverged_at().epoch_number()];
-    if (!is_set_aside(item) && !item.awaits_replay()) ++conflicts_;
+    if (!is_set_aside(item) && !item.awaits_replay() && !item.is_leftover()) ++conflicts_;
   }
   co_return Result<void>();
 }

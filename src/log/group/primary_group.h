@@ -2,6 +2,7 @@
 
 #include "group/interface/group_interface.h"
 #include "group/record_journal.h"
+#include "log/group/client_stream.h"
 #include "log/group/log_outbox.h"
 #include "log/group/log_view.h"
 #include "log/group/read_routing.h"
@@ -36,6 +37,10 @@ class PrimaryGroup final : public group::GroupInterface {
 
   Task<Receipt> apply(const Context& context, const std::string& key, replica::Operation operation,
                       const WriteParams& options) override;
+  /// Like `apply`, for a caller that may repeat the operation at another node.
+  [[nodiscard]] Task<Receipt> apply(const Context& context, const std::string& key,
+                                    const replica::Operation& operation, const WriteParams& options,
+                                    ClientStream& stream);
   Task<group::ReadResult> get(const Context& context, const std::string& key,
                               const ReadOptions& options) override;
   Task<Head> head(const Context& context, const std::string& key,
@@ -73,8 +78,8 @@ class PrimaryGroup final : public group::GroupInterface {
   void on_epoch();
   void on_move(const MoveReport& move);
   [[nodiscard]] Task<Receipt> write(const Context& context, Leader& leader, const std::string& key,
-                                    const replica::Operation& operation,
-                                    const WriteParams& options);
+                                    const replica::Operation& operation, const WriteParams& options,
+                                    ClientStream& stream);
   [[nodiscard]] Task<format::Row> prepare_content(const Context& context, Leader& leader,
                                                   const std::string& key,
                                                   transfer::PrefetchedBody& bytes,

@@ -52,6 +52,31 @@ Task<void> verify(const Context& context, const transfer::AnsweredGet& sent, Get
   co_return Result<void>();
 }
 
+/// Reports the progress of a long copy.
+class ObservedBody final : public Body {
+ public:
+  /// `source` must outlive this object.
+  ObservedBody(Body& source, std::function<void()> on_read)
+      : source_(source), on_read_(std::move(on_read)) {}
+
+  [[nodiscard]] Task<std::size_t> read(MutableByteSpan into) override {
+    on_read_();
+    return source_.read(into);
+  }
+  [[nodiscard]] Result<void> rewind() override { return source_.rewind(); }
+
+ private:
+  Body& source_;
+  const std::function<void()> on_read_;
+};
+
+/// Makes a copy of the whole `object` fail unless it has the bytes of `body`.
+void verify_copy(World& world, GetResult& object, const format::Body& body) {
+  transfer::verify_whole(world, object,
+                         {.expected = {transfer::BlockChecksums::decode(body.block_checksums())},
+                          .release = transfer::Release::at_once});
+}
+
 }  // namespace
 
 /// Reads a range of consecutive pieces, and opens each piece when its turn comes.
@@ -376,14 +401,12 @@ Task<PutResult> Bodies::copy_spare(const Context& context, const format::Body& b
   const GetOptions whole;
   auto source = co_await open_spare(context, location, whole);
   if (!source) co_return fail(std::move(source).error().with(Outcome::not_applied));
-  transfer::verify_whole(context.world(), *source,
-                         {.expected = {transfer::BlockChecksums::decode(body.block_checksums())},
-                          .release = transfer::Release::at_once});
+  verify_copy(context.world(), *source, body);
   co_return co_await stream(context, *source, to, options);
 }
 
 Task<PutResult> Bodies::copy_occupant(const Context& context, const format::Location& body,
-                                      const std::string& to, PutOptions options) {
+                                      const std::string& to, PutOptions options, bool verifies) {
   const std::vector<Piece> pieces = split(body.key(), body.size());
   // In a directory, a link needs two syncs, whereas small background puts share theirs.
   const bool shares_syncs =
@@ -407,6 +430,10 @@ Task<PutResult> Bodies::copy_occupant(const Context& context, const format::Loca
     if (!must_stream(copied)) co_return copied;
     const GetOptions same{.if_match = source.info.etag};
     GODWIT_CO_TRY(source, co_await store_.get(context, body.key(), same));
+  }
+  if (verifies) {
+    GODWIT_CO_TRY(const auto content, co_await catalog_.content_of(context, body));
+    if (content) verify_copy(context.world(), source, *content);
   }
   co_return co_await stream(context, source, to, options);
 }

@@ -29,24 +29,6 @@ inline constexpr std::size_t kSpareStemSize = kSpareKeys.size() + 51;
 /// Returns true if `object`, which has the key's own name, holds `body`.
 [[nodiscard]] bool holds(const ObjectInfo& object, const format::Location& body);
 
-/// Reports the progress of a long copy.
-class ObservedBody final : public Body {
- public:
-  /// `source` must outlive this object.
-  ObservedBody(Body& source, std::function<void()> on_read)
-      : source_(source), on_read_(std::move(on_read)) {}
-
-  [[nodiscard]] Task<std::size_t> read(MutableByteSpan into) override {
-    on_read_();
-    return source_.read(into);
-  }
-  [[nodiscard]] Result<void> rewind() override { return source_.rewind(); }
-
- private:
-  Body& source_;
-  const std::function<void()> on_read_;
-};
-
 /// Owns the object of a staged body, and has that object deleted unless the catalog takes over.
 class StagedObject {
  public:
@@ -134,9 +116,10 @@ class Bodies {
                                            const PutOptions& options);
   /// Copies the object under a key's own name, with its metadata, to the spare `to`. Only
   /// the `is_background` of `options` counts. Errors: precondition_failed if that object has been
-  /// replaced.
+  /// replaced; corrupted if `verifies` is set, and damaged bytes pass through this process.
   [[nodiscard]] Task<PutResult> copy_occupant(const Context& context, const format::Location& body,
-                                              const std::string& to, PutOptions options);
+                                              const std::string& to, PutOptions options,
+                                              bool verifies);
   /// Writes the whole object `source` to the name `to`.
   [[nodiscard]] Task<PutResult> stream(const Context& context, const GetResult& source,
                                        const std::string& to, const PutOptions& options);

@@ -17,6 +17,13 @@ std::string_view body_id_in(const OptionalRow& row) {
   return row ? std::string_view(row->body().id()) : "";
 }
 
+/// Returns true if a process of `group` has written the object. An edit keeps the current body's
+/// ID.
+bool is_leftover(const std::string& group, const Finding& finding) {
+  const std::string id = body_id_of(*finding.object);
+  return is_body_id_of(id, group, finding.key) && id != body_id_in(finding.row);
+}
+
 }  // namespace
 
 PlainListing::PlainListing(Store& store, const std::string& after, const std::string& prefix) {
@@ -127,6 +134,7 @@ Task<ExternalChange> Importer::review_at_target(const Context& context, const Fi
   format::Row version = version_of(row_of(*finding.object));
   version.mutable_body()->set_id(stranger_id(options_.store, *finding.object));
   format::Row item = review_item(std::move(version));
+  item.set_is_leftover(is_leftover(options_.group, finding));
   // The earlier objects of a new target are no changes, and neither are godwit's own.
   item.set_awaits_replay(options_.submits_changes && !parts_.journal.notes().is_filling() &&
                          !is_ours);
@@ -161,8 +169,9 @@ Task<ExternalChange> Importer::review(const Context& context, const Finding& fin
     is_outdated = body_id_in(history.current()) != body_id_in(finding.row);
     if (is_outdated) return {};
     if (is_archived) {
-      draft.put(review_item(*version));
-      return {};
+      format::Row item = review_item(*version);
+      item.set_is_leftover(is_leftover(options_.group, finding));
+      return put_review_item(draft, std::move(item));
     }
     // A single store has had an adopted object only under its name, so no version can remain.
     const bool is_adopted = finding.row && !finding.row->body().adopted_etag().empty();

@@ -66,6 +66,8 @@ class Installer::Pass {
       const InstallStep step = next_install_step(facts);
       const bool ends =
           step == InstallStep::done || step == InstallStep::settle ||
+          (step == InstallStep::release &&
+           installer_.damage_.remaining.contains(current()->id())) ||
           (facts.is_refused && (step == InstallStep::fetch || step == InstallStep::look));
       if (ends) co_return co_await finish(facts);
       GODWIT_CO_CHECK(co_await execute_or_refuse(step));
@@ -414,7 +416,12 @@ class Installer::Pass {
         const Result<void> filled = co_await fill(*body);
         parts_.failures.report({"repair an object", parts_.store.identity().url}, filled);
         if (!filled) continue;
-        if (body == current() && body->has_name()) GODWIT_CO_CHECK(co_await replace());
+        if (body == current() && body->has_name()) {
+          if (Result<void> replaced = co_await replace(); !replaced) {
+            GODWIT_CO_CHECK(co_await refuse(std::move(replaced)));
+            continue;
+          }
+        }
         context_.world().mark("a damaged body is repaired");
         ++installer_.damage_.repaired;
       }
@@ -443,8 +450,10 @@ class Installer::Pass {
     // Only a link works on a full disk.
     const Work& work = installer_.work_.at(key_);
     const PutOptions options{.is_background = !work.is_awaited && work.failures == 0};
+    // A body that no store can repair must not keep its successor from the name.
+    const bool verifies = !tried_.contains(body.id());
     co_return co_await write_spare(body, [&](const std::string& name) {
-      return parts_.bodies.copy_occupant(context_, body, name, options);
+      return parts_.bodies.copy_occupant(context_, body, name, options, verifies);
     });
   }
 

@@ -238,14 +238,16 @@ Task<void> Replica::suspect_spares(const Context& context) {
 
 Task<void> Replica::check_store(const Context& context, Duration timeout) {
   // Giving up a target costs less than a failover.
-  if (run_->is_hung(sequencer_->is_leading() ? timeout : timeout / 2))
+  const Duration patience = sequencer_->is_leading() ? timeout : timeout / 2;
+  if (run_->is_hung(patience))
     co_return fail(Code::timed_out, "the store does not complete its writes");
   // Only a segment can distinguish a slow upload from a store whose writes hang.
   if (uploads_ > 0 && resources_.others != nullptr && world_.mono_now() >= next_probe_) {
     next_probe_ = world_.mono_now() + timeout;
     GODWIT_CO_CHECK(journal_->note({}));
   }
-  const Context limited = context.with_timeout(timeout);
+  // A hung read must not hide that a write is overdue.
+  const Context limited = context.with_timeout(run_->is_hung({}) ? patience : timeout);
   GODWIT_CO_TRY(const bool is_intact, co_await run_->is_intact(limited));
   has_lost_log_ |= !is_intact || checkpointer_->has_lost_objects();
   if (has_lost_log_) GODWIT_CO_CHECK(co_await rewrite_log(context));

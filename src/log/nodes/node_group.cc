@@ -56,20 +56,17 @@ Task<Receipt> NodeGroup::apply(const Context& context, const std::string& key,
                                replica::Operation operation, const WriteParams& options) {
   const auto* const put = std::get_if<replica::Put>(&operation);
   transfer::PrefetchedBody* const bytes = put != nullptr ? put->body : nullptr;
-  bool is_consumed = false;
-  Body* const stream = bytes != nullptr && !bytes->is_whole ? bytes->rest.body : nullptr;
-  std::optional<ObservedBody> observed;
-  if (stream != nullptr) bytes->rest.body = &observed.emplace(*stream, [&] { is_consumed = true; });
+  ClientStream stream(operation);
   const auto there = [&](RemoteNode& primary) -> RemoteNode::Answer<Receipt> {
     Result<WriteCall> call = call_for(key, operation, options);
     if (!call) co_return Result<Receipt>(fail(std::move(call).error()));
     co_return co_await primary.write(context, *std::move(call), bytes);
   };
-  Result<Receipt> receipt = co_await route<Receipt>(
-      context, [&] { return own_.apply(context, key, operation, options); }, there,
-      [&](const Error& error) { return error.outcome() == Outcome::not_applied && !is_consumed; });
-  if (stream != nullptr) bytes->rest.body = stream;
-  co_return receipt;
+  co_return co_await route<Receipt>(
+      context, [&] { return own_.apply(context, key, operation, options, stream); }, there,
+      [&](const Error& error) {
+        return error.outcome() == Outcome::not_applied && stream.is_unread();
+      });
 }
 
 bool NodeGroup::has_local_store(group::RequestKind kind) const {

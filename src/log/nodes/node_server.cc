@@ -264,6 +264,9 @@ class NodeServer::Call {
         attributes.awaits_digest() ? attributes.kind : transfer::ChecksumKind::none);
     write.options.receipt = &receipt;
     const auto permit = caller_->hold(call.permit);
+    const bool is_streamed = write.put && write.put->is_streamed;
+    group::GroupInterface* group = &own_;
+    if (is_streamed) group = &server_.parts_.group;
     const auto apply = [&](const Context& context) -> Task<Receipt> {
       Result<transfer::PrefetchedBody> bytes;
       if (write.put) {
@@ -274,10 +277,14 @@ class NodeServer::Call {
       }
       GODWIT_CO_CHECK(co_await permit->activate());
       const Context permitted = context.with_permit(permit);
-      co_return co_await own_.apply(permitted, write.key, operation_of(write, *bytes),
-                                    write.options);
+      co_return co_await group->apply(permitted, write.key, operation_of(write, *bytes),
+                                      write.options);
     };
-    co_return co_await in_epoch(call, receipt, apply);
+    if (!is_streamed) co_return co_await in_epoch(call, receipt, apply);
+    if (call.epoch != stores_.roles().state().epoch) co_return fail(primary_has_moved());
+    const Context limited = limit(call);
+    GODWIT_CO_TRY(receipt, co_await apply(limited));
+    co_return Result<void>();
   }
 
   Task<void> get(Forwarded<ReadCall>& call, Head& head) {

@@ -206,9 +206,7 @@ asio::awaitable<void> NodeSet::supervise(Context context) {
     if (const auto turn = co_await turn_.acquire(context, {}))
       acted = co_await Moves(*this, context).act();
     if (state().epoch != epoch) continue;
-    if (std::exchange(obstacle_, acted ? std::nullopt : std::optional(acted.error())).has_value() !=
-        obstacle_.has_value())
-      changed_.notify_all();
+    set_obstacle(acted);
     failures_.record({"choose a primary", ""}, has_primary() ? acted : Result<void>());
     const RemoteNode* const primary = lease_.primary();
     if (primary != nullptr ? primary->is_responsive() : check_ready(Purpose::read).has_value())

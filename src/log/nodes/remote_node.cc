@@ -37,6 +37,7 @@ Upload upload_of(const transfer::PrefetchedBody& bytes) {
   Upload upload{bytes.is_whole ? bytes.begun.size() : rest.size, rest.s3_etag, rest.etag,
                 rest.part_sizes};
   if (rest.uploaded != nullptr) upload.parts = *rest.uploaded;
+  upload.is_streamed = !bytes.is_whole && !upload.parts;
   return upload;
 }
 
@@ -375,12 +376,13 @@ RemoteNode::Answer<Receipt> RemoteNode::write(const Context& context, WriteCall 
   const StageTimer stage(context, StageKind::forward, name());
   Receipt* const receipt = write.options.receipt;
   if (bytes != nullptr) write.put = upload_of(*bytes);
+  const bool ends_with_epoch = !write.put || !write.put->is_streamed;
   Permitted permit(*this, context);
   Forwarded<WriteCall> arguments = forwarded(context, std::move(write));
   arguments.permit = permit.terms();
   auto reply = co_await call<Receipt>(context, forwarding_, "write", std::move(arguments), bytes);
   if (!reply) {
-    co_await permit.expire(in_epoch.context(), reply.error());
+    co_await permit.expire(ends_with_epoch ? in_epoch.context() : context, reply.error());
     co_return fail(std::move(reply).error());
   }
   const bool is_applied = !reply->error || reply->error->outcome() == Outcome::applied;

@@ -68,6 +68,8 @@ struct Upload {
   std::string etag = {};
   std::vector<Bytes> part_sizes = {};
   std::optional<transfer::Uploaded> parts = {};  ///< take the place of the bytes
+  /// The sender cannot repeat the put, so the receiver passes it on if the primary moves.
+  bool is_streamed = false;
 };
 
 struct BodyQuery {

@@ -16,6 +16,12 @@ constexpr Duration kAdvanceInterval = 200ms;
 /// How long a message waits for an earlier one, which has another connection.
 constexpr Duration kReorderPatience = 30s;
 
+/// Returns false for the errors of a full or busy store, which refuses no particular body.
+bool may_make_hole(const Error& error) {
+  const Code code = error.code();
+  return code != Code::no_space && code != Code::throttled && code != Code::cancelled;
+}
+
 }  // namespace
 
 Epoch Follower::promised() const {
@@ -366,12 +372,11 @@ bool Follower::is_committed(const format::Row& row) const {
 /// stores work. The installer keeps trying.
 bool Follower::gives_up(const format::Row& row, const Error& error) {
   constexpr int kMaxAttempts = 8;
-  const Code code = error.code();
   int& failures = failed_copies_[row.body().id()];
-  if (code == Code::no_space || code == Code::throttled || code == Code::cancelled) return false;
+  if (!may_make_hole(error)) return false;
   for (Peer* const store : {&parts_.primary(), &parts_.self}) {
     if (!store->is_available()) return false;
-    if (code != Code::not_found) store->check_soon();
+    if (error.code() != Code::not_found) store->check_soon();
   }
   return ++failures >= kMaxAttempts && is_committed(row);
 }
@@ -385,12 +390,14 @@ asio::awaitable<void> Follower::watch_filling(Context context) {
   const Position adopted{last_session_.epoch, latest_.adopted};
   const std::string counter(kMissingUsage);
   std::optional<WallTime> working_since;
-  // As in `gives_up`, any error makes a hole if it lasts while both stores work.
+  // As in `gives_up`, any error makes a hole if it lasts while both stores work. The installer has
+  // already tried for several seconds.
   const auto is_hole = [&](const auto& refused) {
     const auto& [error, since, next_attempt, lacks_body] = refused.second;
     if (error.code() == Code::corrupted || error.reason() == Reason::hole) return true;
-    return lacks_body && error.code() != Code::throttled && working_since &&
-           world_.wall_now() - std::max(since, *working_since) >= 1min;
+    if (!lacks_body || !may_make_hole(error) || !working_since) return false;
+    parts_.primary().check_soon();
+    return world_.wall_now() - std::max(since, *working_since) >= 500ms;
   };
   for (Duration pause = 10ms; co_await context.sleep(pause);
        pause = std::min<Duration>(2 * pause, 1s)) {

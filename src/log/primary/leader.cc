@@ -71,7 +71,7 @@ Feed& Leader::add_feed(Peer& target, const Position& previous) {
 }
 
 void Leader::set_targets(std::span<Peer* const> targets) {
-  if (stop_.token().cancelled()) return;
+  if (has_ended()) return;
   GODWIT_ASSERT(!is_alone());
   std::map<std::string, Feed::Status> replaced;
   std::vector<Feed*> ended;
@@ -100,6 +100,7 @@ void Leader::set_targets(std::span<Peer* const> targets) {
 
 asio::awaitable<void> Leader::stop() {
   stop_.cancel();
+  if (!parts_.primary.is_available()) uploads_.cancel();
   changed_.notify_all();
   co_await replica().resign();
   co_await loops_.join();
@@ -123,7 +124,7 @@ void Leader::ship(const format::Entry& entry, std::span<StagedBody> bodies) {
 }
 
 void Leader::update() {
-  if (is_alone() || stop_.token().cancelled() || std::exchange(is_updating_, true)) return;
+  if (is_alone() || has_ended() || std::exchange(is_updating_, true)) return;
   // A target may serve reads, so it must not get ahead of the primary's catalog.
   const auto update_feeds = [this] {
     for (Feed& feed : feeds_)
@@ -199,14 +200,13 @@ Result<void> Leader::check_loss() const {
 }
 
 Task<void> Leader::wait_until(const Context& context, std::function<bool()> is_met) {
-  GODWIT_CO_CHECK(
-      co_await changed_.wait_until(context, [&] { return is_met() || stop_.token().cancelled(); }));
+  GODWIT_CO_CHECK(co_await changed_.wait_until(context, [&] { return is_met() || has_ended(); }));
   co_return is_met() ? Result<void>() : fail(primary_has_moved());
 }
 
 Task<void> Leader::wait_for_targets(const Context& context, Mode mode) {
   GODWIT_CO_CHECK(replica().sequencer().admit());
-  if (stop_.token().cancelled()) co_return fail(primary_has_moved());
+  if (has_ended()) co_return fail(primary_has_moved());
   const auto is_ready = [&] {
     const Need need = voters_.need_of(mode);
     return count_feeds(need.feeds, &Feed::is_in_sync) >= need.count;
@@ -228,13 +228,12 @@ Task<StagedBody> Leader::stage(const Context& context, const std::string& key,
   GODWIT_CO_CHECK(co_await wait_for_targets(context, mode));
   const Destination to{key, metadata, replica().new_id(key), is_current};
   const Need need = voters_.need_of(mode);
-  // No entry can follow once the epoch has ended, perhaps because this upload hangs.
-  const CancelScope in_epoch(context, stop_.token());
+  const CancelScope working(context, (bytes.is_whole ? stop_ : uploads_).token());
   const bool is_alone = need.count == 0 || replica().stager().stays_inline(key, bytes);
   Result<StagedBody> staged =
-      co_await (is_alone ? replica().stage(in_epoch.context(), to, bytes)
-                         : stage_at_once(in_epoch.context(), to, bytes, need));
-  co_return !staged && stop_.token().cancelled() ? fail(primary_has_moved()) : std::move(staged);
+      co_await (is_alone ? replica().stage(working.context(), to, bytes)
+                         : stage_at_once(working.context(), to, bytes, need));
+  co_return !staged && has_ended() ? fail(primary_has_moved()) : std::move(staged);
 }
 
 Task<StagedBody> Leader::stage_at_once(const Context& context, const Destination& to,
@@ -276,7 +275,7 @@ Task<StagedBody> Leader::stage_at_once(const Context& context, const Destination
 
   for (Copy& copy : std::span(copies).subspan(1)) {
     if (copy.result && result) result->copies[copy.feed->target().name()] = *copy.result;
-    if (copy.result || !result) continue;
+    if (copy.result || !result || has_ended()) continue;
     if (context.check()) copy.feed->distrust();
     // Any other target gets the body from its feed.
     if (!policy_.degrades && count_feeds(need.feeds, &Feed::is_in_sync) < need.count) {
@@ -316,12 +315,12 @@ Task<void> Leader::pace(const Context& context, std::span<const StagedBody> bodi
 }
 
 Task<std::uint64_t> Leader::write(const Context& context, Decision decision,
-                                  std::vector<StagedBody> bodies, Mode mode) {
+                                  std::vector<StagedBody>& bodies, Mode mode) {
   Result<void> admitted = co_await pace(context, bodies);
   if (admitted && is_held_) admitted = co_await wait_until(context, [this] { return !is_held_; });
   if (!admitted) co_return fail(std::move(admitted).error().with(Outcome::not_applied));
   const std::shared_ptr<void> counted = count_write();
-  co_return co_await commit_write(context, std::move(decision), std::move(bodies), mode);
+  co_return co_await commit_write(context, std::move(decision), bodies, mode);
 }
 
 /// Makes `hold_writes` wait until the result is destroyed.
@@ -343,7 +342,7 @@ void Leader::release_writes() {
 }
 
 Task<std::uint64_t> Leader::commit_write(const Context& context, Decision decision,
-                                         std::vector<StagedBody> bodies, Mode mode) {
+                                         std::vector<StagedBody>& bodies, Mode mode) {
   Result<void> admitted = co_await wait_for_targets(context, mode);
   // Entries are decided in the order of their arrival, so no later write can overtake this one.
   if (WritePermit* const permit = context.permit(); permit != nullptr && admitted) {
@@ -403,7 +402,7 @@ Task<void> Leader::protect(const Context& context, std::uint64_t index, const st
   std::erase_if(targets.feeds, [](const Feed* feed) { return !feed->is_in_sync(); });
   targets.count = targets.feeds.size();
   const Result<void> copied = co_await wait_for_copies(context, targets, index, bucket);
-  if (!copied && stop_.token().cancelled()) co_return fail(primary_has_moved());
+  if (!copied && has_ended()) co_return fail(primary_has_moved());
   for (Feed& feed : feeds_) {
     if (!feed.has(index, bucket))
       feed.status.missed_protection = std::max(feed.status.missed_protection, index);

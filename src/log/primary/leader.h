@@ -62,14 +62,16 @@ class Leader {
   // and so waits for the earlier writes.
 
   /// Stages a new body of `key` at the primary, and at the targets that the commit will wait for.
+  /// The primary's copy of a stream outlasts the epoch, unless that store has failed.
   /// Errors, all not applied: those of Replica::stage; unavailable if too few targets are in sync.
   [[nodiscard]] Task<StagedBody> stage(const Context& context, const std::string& key,
                                        const Metadata& metadata, transfer::PrefetchedBody& bytes,
                                        Mode mode, bool is_current = true);
-  /// Calls Replica::write, and returns the index of the entry. Errors: also those of `stage`;
-  /// timed_out if the targets take longer than their `sync_timeout`.
+  /// Calls Replica::write, and returns the index of the entry. Takes `bodies`, unless the write is
+  /// refused before its decision. Errors: also those of `stage`; timed_out if the targets take
+  /// longer than their `sync_timeout`.
   [[nodiscard]] Task<std::uint64_t> write(const Context& context, Decision decision,
-                                          std::vector<StagedBody> bodies, Mode mode);
+                                          std::vector<StagedBody>& bodies, Mode mode);
   /// Waits for the writes in flight. Later writes wait for `release_writes`, or fail without an
   /// effect when the epoch ends.
   [[nodiscard]] Task<void> hold_writes(const Context& context);
@@ -95,6 +97,7 @@ class Leader {
   [[nodiscard]] Roster& roster() { return roster_; }
   /// Returns true if the epoch has begun without targets, and so cannot get any.
   [[nodiscard]] bool is_alone() const { return first_ == Position(); }
+  [[nodiscard]] bool has_ended() const { return stop_.token().cancelled(); }
   [[nodiscard]] bool has_committed() const { return is_alone() || progress_.commit > 0; }
   /// Returns the last entry that reads at the primary show. REQUIRES: `has_committed`.
   [[nodiscard]] Position last_visible() const {
@@ -120,7 +123,7 @@ class Leader {
   [[nodiscard]] std::uint64_t release_settings();
 
   [[nodiscard]] Task<std::uint64_t> commit_write(const Context& context, Decision decision,
-                                                 std::vector<StagedBody> bodies, Mode mode);
+                                                 std::vector<StagedBody>& bodies, Mode mode);
   [[nodiscard]] std::shared_ptr<void> count_write();
   [[nodiscard]] Task<void> pace(const Context& context, std::span<const StagedBody> bodies);
   [[nodiscard]] Task<void> wait_for_targets(const Context& context, Mode mode);
@@ -159,6 +162,7 @@ class Leader {
   Replay replay_ = Replay::done;
   bool is_updating_ = false;
   CancelSource stop_;
+  CancelSource uploads_;  ///< cancelled if the epoch ends because the primary's store has failed
   const Context background_ = Context(world_).with_cancel(stop_.token());
   ConditionVariable changed_;
   Roster roster_;

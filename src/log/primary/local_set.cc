@@ -318,9 +318,7 @@ Task<void> LocalSet::await_readable(const Context& context) {
 asio::awaitable<void> LocalSet::supervise(Context context) {
   while (context.check()) {
     const Result<void> acted = co_await act(context);
-    const bool was_blocked = obstacle_.has_value();
-    obstacle_ = acted ? std::nullopt : std::optional(acted.error());
-    if (was_blocked != obstacle_.has_value()) changed_.notify_all();
+    set_obstacle(acted);
     failures_.record({"choose a primary", ""}, acted);
     if (!acted || !wanted_.empty()) {
       std::ignore = co_await context.sleep(kActionPause);

@@ -279,8 +279,7 @@ Task<void> Member::keep_for_review(const Context& context, const format::Row& it
     GODWIT_TRY(const OptionalRow existing, draft.rows.find(RowKey::of(item)));
     GODWIT_TRY(const OptionalRow current, draft.rows.find({.key = item.key()}));
     const bool is_replayed = current && current->body().id() == item.body().id();
-    if (!existing && !is_replayed) draft.put(item);
-    return {};
+    return existing || is_replayed ? Result<void>() : put_review_item(draft, item);
   });
 }
 

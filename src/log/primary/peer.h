@@ -1,6 +1,7 @@
 #pragma once
 
 #include "godwit/status.h"
+#include "log/decide/decide.h"
 #include "log/local/replica.h"
 #include "transfer/bandwidth.h"
 
@@ -8,9 +9,6 @@
 // (member.h), and a store of another node through the network (log/nodes). The structs are also the
 // messages between nodes, so new members go at the end.
 namespace godwit::log {
-
-/// The key of the format::EpochRecord.
-inline constexpr std::string_view kEpochKey = ".godwit/system/epoch";
 
 /// The facts about a log that a succession or a new session needs.
 struct LogState {

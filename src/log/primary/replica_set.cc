@@ -114,6 +114,16 @@ bool ReplicaSet::is_current(const Member& member) const {
   return member.is_open() && ((leader_ && &member == local_) || member.follower().is_current());
 }
 
+void ReplicaSet::set_obstacle(const Result<void>& acted) {
+  const bool was_blocked = obstacle_.has_value();
+  obstacle_ = acted ? std::nullopt : std::optional(acted.error());
+  if (was_blocked == obstacle_.has_value()) return;
+  changed_.notify_all();
+  if (obstacle_ && policy().fails_over && !peers().front()->is_available() &&
+      observers_.on_failed_failover)
+    observers_.on_failed_failover(*obstacle_);
+}
+
 Task<void> ReplicaSet::ask_to_move(const Context& context, const std::string& to,
                                    const MoveOptions& options) {
   const std::string& from = peers().front()->name();

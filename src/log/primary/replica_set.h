@@ -46,6 +46,7 @@ class ReplicaSet : public Member::Group {
     std::function<void(const format::Entry&)> on_entry;  ///< The primary has applied the entry.
     std::function<void()> on_epoch;                      ///< Any row may have changed.
     std::function<void(const MoveReport&)> on_move;
+    std::function<void(const Error&)> on_failed_failover;
     std::function<GroupStatus()> status;
     /// Returns IncidentWatch::Facts::set_aside, but by the epochs of the log.
     std::function<std::map<std::uint64_t, std::uint64_t>()> count_set_aside;
@@ -123,6 +124,8 @@ class ReplicaSet : public Member::Group {
   [[nodiscard]] Context background() const { return Context(world_).with_cancel(stop_.token()); }
   /// Starts the members, and waits until one is open. Errors: as for `start`.
   [[nodiscard]] Task<void> open_members(const Context& context);
+  /// Records the outcome of an attempt to give the group a leader.
+  void set_obstacle(const Result<void>& acted);
   /// Calls ReplicaSetOptions::may_move.
   [[nodiscard]] Task<void> ask_to_move(const Context& context, const std::string& to,
                                        const MoveOptions& options);

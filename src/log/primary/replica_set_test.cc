@@ -89,8 +89,7 @@ class Group : public testing::Test {
       GODWIT_CHECK(history.put(row));
       return {};
     };
-    GODWIT_CO_CHECK(
-        co_await leader->write(context, decision, std::move(bodies), mode.value_or(policy.mode)));
+    GODWIT_CO_CHECK(co_await leader->write(context, decision, bodies, mode.value_or(policy.mode)));
     co_return Result<void>();
   }
 
@@ -101,7 +100,8 @@ class Group : public testing::Test {
       GODWIT_CHECK(history.remove());
       return {};
     };
-    GODWIT_CO_CHECK(co_await leader->write(context, decision, {}, policy.mode));
+    std::vector<StagedBody> none;
+    GODWIT_CO_CHECK(co_await leader->write(context, decision, none, policy.mode));
     co_return Result<void>();
   }
 
@@ -416,14 +416,62 @@ TEST_F(Group, an_initial_sync_skips_an_object_that_a_working_primary_cannot_read
   start({"a"});
   view("a").conditions.unreadable_key = "k1";
   ASSERT_TRUE(finish(set->add(context, connect("b"))));
-  sleep(10s);
+  sleep(2s);
   set_away("a", true);
   sleep(5min);
   EXPECT_TRUE(set->find("b").value()->is_filling());
   set_away("a", false);
-  sleep(3min);
+  sleep(20s);
   EXPECT_FALSE(set->find("b").value()->is_filling());
   EXPECT_EQ(set->find("b").value()->report().holes, 1);
+}
+
+TEST_F(Group, an_unknown_object_with_our_id_raises_an_alert_only_after_a_loss) {
+  const auto plant_own = [this](const std::string& key) {
+    ViewBody bytes(as_bytes(kLarge));
+    const PutOptions options{.metadata = with_body_id({}, set->replica().new_id(key))};
+    finish(store("b").put(context, key, {&bytes, kLarge.size()}, options)).value();
+    finish(set->find("b").value()->replica()->installer().inspect(context, key)).value();
+    sleep(5s);
+    const auto items = finish(set->replica().catalog().scan(context, key, {format::REVIEW, ""}, 9));
+    return items.value().at(0);
+  };
+  policy.mode = Mode::async;
+  start({"a", "b", "c"});
+  sleep(5s);
+  EXPECT_TRUE(plant_own("k1").is_leftover());
+  view("a").conditions.unreadable_key = "k";
+  ASSERT_TRUE(finish(put("k", kLarge + "lost")));
+  set_away("a", true);
+  ASSERT_FALSE(finish(set->move_primary(context, {.kind = MoveKind::failover, .to = "c"}))->exact);
+  sleep(5s);
+  EXPECT_FALSE(plant_own("k2").is_leftover());
+}
+
+TEST_F(Group, a_damaged_version_is_repaired_instead_of_being_copied_to_a_spare) {
+  start({"a", "b"});
+  view("a").claims.server_side_copy = false;
+  ASSERT_TRUE(finish(put("k", kLarge + "old")));
+  sleep(5s);
+  // The location then describes the damaged object, as if a bit had flipped.
+  const OptionalRow row = finish(set->replica().catalog().find(context, {.key = "k"})).value();
+  format::Location body =
+      *finish(set->replica().catalog().locate(context, row->body().id())).value();
+  const std::string damaged = kLarge + "olD";
+  ViewBody bytes(as_bytes(damaged));
+  const PutOptions options{.metadata = with_body_id({}, body.id())};
+  body.set_store_etag(
+      finish(store("a").put(context, "k", {&bytes, damaged.size()}, options))->etag);
+  ASSERT_TRUE(finish(set->replica().catalog().relocate(context, {&body, 1})));
+
+  ASSERT_TRUE(finish(set->replica().write(context, [](Draft& draft) -> Result<void> {
+    draft.keeps_versions = true;
+    GODWIT_TRY(KeyHistory history, KeyHistory::load(draft, "k"));
+    GODWIT_CHECK(history.remove());
+    return {};
+  })));
+  sleep(5s);
+  EXPECT_THAT(objects("a", kSpareKeys), ElementsAre(Pair(testing::_, kLarge + "old")));
 }
 
 TEST_F(Group, a_body_that_the_primary_has_lost_comes_back_from_a_target) {

@@ -37,6 +37,12 @@ std::optional<RestoreStep> plan_step(const History& history, const RestoreOption
   return std::nullopt;
 }
 
+std::string reason_of(const log::format::Row& item) {
+  if (log::is_set_aside(item)) return "a failover has voided this write";
+  return item.is_leftover() ? "a failed or replaced write has left this object behind"
+                            : "another object has replaced this one";
+}
+
 class LogArchive final : public Archive {
  public:
   explicit LogArchive(log::PrimaryGroup& group) : group_(group) {}
@@ -55,8 +61,7 @@ class LogArchive final : public Archive {
                        .kind = kind,
                        .key = row.key(),
                        .store = store,
-                       .reason = log::is_set_aside(row) ? "a failover has voided this write"
-                                                        : "another object has replaced this one",
+                       .reason = reason_of(row),
                        .size = log::size_of(row),
                        .written = log::modified_of(row),
                        .since = HybridTime{row.time()}.wall()});
@@ -220,7 +225,7 @@ class LogArchive final : public Archive {
       draft.put(item);
       return {};
     };
-    GODWIT_CO_CHECK(co_await leader->write(context, add, std::move(bodies), mode));
+    GODWIT_CO_CHECK(co_await leader->write(context, add, bodies, mode));
     co_return Expected{log::version_of(current->row, "")};
   }
 

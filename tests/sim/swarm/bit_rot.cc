@@ -112,6 +112,8 @@ asio::awaitable<void> BitRot::run() {
     if (story_.tells_everything() || !has_struck(victim_))
       story_.add(fmt::format("a bit of {:.60} flips at {}", object.key, victim_));
     first_flip_ = std::min(first_flip_, time);
+    has_struck_refused_key_ |=
+        plan_.has(Ingredient::refusals) && object.key.contains(kRefusedPrefix);
   }
   flips_.clear();
 }

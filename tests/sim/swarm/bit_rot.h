@@ -34,6 +34,8 @@ class BitRot {
   [[nodiscard]] bool has_struck(const std::string& store) const {
     return store == victim_ && first_flip_ != Duration::max();
   }
+  /// Returns true if a store's refusal of a damaged object may prevent its repair.
+  [[nodiscard]] bool has_struck_refused_key() const { return has_struck_refused_key_; }
 
  private:
   [[nodiscard]] asio::awaitable<bool> has_good_copy(const ListEntry& object);
@@ -44,6 +46,7 @@ class BitRot {
   Story& story_;
   const std::string victim_;
   Flips flips_;
+  bool has_struck_refused_key_ = false;
   Duration first_flip_ = Duration::max();
 };
 

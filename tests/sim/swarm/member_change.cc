@@ -122,8 +122,9 @@ asio::awaitable<void> MemberChange::move_primary_away(const std::string& group) 
   if (!node.is_up || node.world->is_frozen()) co_return;
   // A node that has restarted without the leaving store asks for that store in its config.
   for (Node& other : cluster_.nodes()) {
-    if (!other.is_up || other.world->is_frozen() ||
-        sim::has_store(other.runner(group).replicas().status(), leaving_))
+    if (!other.is_up || other.world->is_frozen() || other.config.contains(leaving_)) continue;
+    // On the log, the status has a stand-in for such a store.
+    if (!plan_.is_on_log() && sim::has_store(other.runner(group).replicas().status(), leaving_))
       continue;
     sim::Cluster::Names stores = other.config;
     stores.insert(leaving_);

@@ -54,6 +54,10 @@ asio::awaitable<std::optional<Violation>> OneStore::check_reviews() {
   const ReviewQuery everything;
   const Result<ReviewPage> page = co_await node().group->archive().review(context, everything);
   if (!page) co_return Violation{"all is well, but the review fails", page.error().to_string()};
+  // A leftover is listed as a conflict, but raises no alert.
+  std::int64_t leftovers =
+      std::ranges::count(page->items, ReviewKind::conflict, &ReviewItem::kind) -
+      static_cast<std::int64_t>(node().replicas().status().conflicts);
   for (const ReviewItem& item : page->items) {
     if (item.kind == ReviewKind::dead_letter && item.key.contains(kRefusedPrefix)) continue;
     context_.world().mark("an object of a single store awaits review");
@@ -62,7 +66,8 @@ asio::awaitable<std::optional<Violation>> OneStore::check_reviews() {
     const auto is_cause = [&, path = without_hostile_suffix(item.key)](const Operation& each) {
       return each.request.verb <= last && !each.is_ok() && path_of(each.request) == path;
     };
-    if (std::ranges::none_of(client_.history(), is_cause))
+    if (std::ranges::none_of(client_.history(), is_cause) &&
+        (item.kind != ReviewKind::conflict || --leftovers < 0))
       co_return Violation{
           "a conflict awaits review without cause",
           fmt::format("{}, {} ago: {}", item.id,

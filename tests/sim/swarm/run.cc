@@ -82,11 +82,12 @@ Cluster::Options options_of(const Plan& plan, Story& story, Subscriber& subscrib
 }
 
 /// Returns true if a fault has damaged a store.
-using IsDamaged = std::function<bool(const std::string& store)>;
+enum class Damage : std::uint8_t { none, repairable, refused };
+using DamageOf = std::function<Damage(const std::string& store)>;
 
 /// Returns the first problem in a node's status, or "" if all is well.
 std::string problem_in(const GroupStatus& status, const std::string& primary,
-                       const IsDamaged& is_damaged, Exemptions& exemptions) {
+                       const DamageOf& damage_of, Exemptions& exemptions) {
   if (status.topology == Topology::primary_replica) {
     if (status.primary != primary) return "another primary";
     if (status.primary_health != Health::healthy)
@@ -111,9 +112,11 @@ std::string problem_in(const GroupStatus& status, const std::string& primary,
   if (status.in_doubt > holes) return "writes in doubt";
   if (status.in_doubt > 0) exemptions.excuse(Exemption::holes_in_status);
   for (const ScrubStatus& scrub : status.scrubs) {
-    if (scrub.damaged + scrub.repaired > 0 && !is_damaged(scrub.store))
+    if (scrub.damaged + scrub.repaired > 0 && damage_of(scrub.store) == Damage::none)
       return "damage that did not happen: " + scrub.store;
-    if (scrub.damaged > 0) return "damage: " + scrub.store;
+    if (scrub.damaged > 0 && !(damage_of(scrub.store) == Damage::refused &&
+                               exemptions.excuse(Exemption::holes_in_status)))
+      return "damage: " + scrub.store;
   }
   for (const BackgroundFailure& failure : status.background_failures) {
     // The log must report a name that the store refuses.
@@ -636,8 +639,11 @@ class Run {
   asio::awaitable<bool> until_all_is_well() {
     std::string problem;
     std::string reporter;
-    const IsDamaged is_damaged = [this](const std::string& store) {
-      return rot_.has_struck(store) || (amnesia_.has_struck() && amnesia_.victim() == store);
+    const DamageOf damage_of = [this](const std::string& store) {
+      if (rot_.has_struck(store))
+        return rot_.has_struck_refused_key() ? Damage::refused : Damage::repairable;
+      return amnesia_.has_struck() && amnesia_.victim() == store ? Damage::repairable
+                                                                 : Damage::none;
     };
     for (int seconds = 0; seconds < 300; ++seconds) {
       co_await sleep(1s);
@@ -645,10 +651,10 @@ class Run {
       Exemptions needed;
       for (const Cluster::Node& node : cluster_.nodes()) {
         if (!node.is_up || !problem.empty()) continue;
-        problem = problem_in(node.replicas().status(), cluster_.primary(), is_damaged, needed);
+        problem = problem_in(node.replicas().status(), cluster_.primary(), damage_of, needed);
         if (problem.empty() && node.home.group) {
           problem = problem_in(node.home.replicas().status(), cluster_.primary(Cluster::kHomeGroup),
-                               is_damaged, needed);
+                               damage_of, needed);
           if (!problem.empty()) problem.insert(0, "in the home group ");
         }
         if (problem.empty() && has_undelivered_events(&node)) problem = "undelivered events";
