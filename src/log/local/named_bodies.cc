@@ -38,6 +38,11 @@ void NamedBodies::add(const format::Entry& entry, const States& stored, State ot
     if (is_new) named->second.state = known != stored.end() ? known->second : otherwise;
     named->second.last_sequence = entry.sequence();
   });
+  for (const format::Row& row : entry.rows()) {
+    if (!row.has_body() || named_.at(row.body().id()).origin != Position()) continue;
+    named_.at(row.body().id()).origin =
+        from_message(row.has_changed_at() ? row.changed_at() : entry.position());
+  }
 }
 
 void NamedBodies::forget(const format::Entry& piece, std::uint64_t sequence) {
@@ -90,7 +95,12 @@ Task<bool> NamedBodies::may_revive(const Context& context,
                                    std::span<const Committed* const> pieces) {
   std::vector<std::string> ids;
   for (const Committed* const piece : pieces) {
-    if (!piece->entry.is_received()) continue;
+    if (!piece->entry.is_received()) {
+      for (const format::Row& row : piece->entry.rows()) {
+        if (row.table() == format::REVIEW && row.has_body()) ids.push_back(row.body().id());
+      }
+      continue;
+    }
     visit_ids(piece->entry, [&](const std::string& id) {
       const Named& named = named_.at(id);
       const bool is_inline = named.staged && named.staged->is_inline();

@@ -27,6 +27,8 @@ class NamedBodies {
 
   [[nodiscard]] BodyStatus status_of(const format::Row& row) const;
   [[nodiscard]] bool awaits(const std::string& id) const;
+  /// Returns the entry that has created the body, as far as the journal knows. REQUIRES: `awaits`.
+  [[nodiscard]] Position origin_of(const std::string& id) const { return named_.at(id).origin; }
   /// Lets the entries be applied without the body `id`, which is then missing.
   void excuse(const std::string& id);
 
@@ -38,7 +40,7 @@ class NamedBodies {
   [[nodiscard]] const StagedBody* find_staged(const std::string& id) const;
 
   /// Returns true if `pieces` give a role to an obsolete body, which the installer may be
-  /// releasing. That happens after a body's first copy has failed.
+  /// releasing. That happens after a body's first copy has failed, and for a review item.
   [[nodiscard]] Task<bool> may_revive(const Context& context,
                                       std::span<const Committed* const> pieces);
   /// Sets the places of the staged bodies in `piece`, which is about to be applied.
@@ -50,6 +52,7 @@ class NamedBodies {
   struct Named {
     State state = State::awaited;
     std::optional<StagedBody> staged = {};
+    Position origin = {};             ///< the earliest known change that names the body
     std::uint64_t last_sequence = 0;  ///< of the last entry that names the body
   };
 

@@ -363,8 +363,10 @@ Task<void> Follower::fetch(const Context& context, const format::Row& row) {
   co_return Result<void>();
 }
 
+/// An uncommitted write may have moved the body to `row`, and must not wait for that body forever.
 bool Follower::is_committed(const format::Row& row) const {
-  const Position change = from_message(row.changed_at());
+  if (!journal().bodies().awaits(row.body().id())) return false;
+  const Position change = journal().bodies().origin_of(row.body().id());
   return change.epoch != last_session_.epoch || change.index <= latest_.commit;
 }
 

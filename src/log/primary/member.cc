@@ -266,15 +266,13 @@ Task<void> Member::keep_for_review(const Context& context, const format::Row& it
   if (!replica_) co_return fail(primary_has_moved());
   // A body is in at most one row.
   GODWIT_CO_TRY(const auto body, co_await replica_->catalog().locate(context, item.body().id()));
-  // The installer may be deleting an obsolete body, which can only return as a new one.
-  if (body && body->role() == format::Location::OBSOLETE)
-    co_return fail(Code::unavailable, "the primary is still deleting a body of the other store");
+  const bool is_unused = !body || body->role() == format::Location::OBSOLETE;
   if (is_protection(item)) {
     co_return co_await replica_->sequencer().submit(context, [&](Draft& draft) {
-      return tighten(draft, item, /*is_unused=*/!body, options_.tighten_bucket);
+      return tighten(draft, item, is_unused, options_.tighten_bucket);
     });
   }
-  if (body) co_return Result<void>();
+  if (!is_unused) co_return Result<void>();
   co_return co_await replica_->sequencer().submit(context, [&item](Draft& draft) -> Result<void> {
     GODWIT_TRY(const OptionalRow existing, draft.rows.find(RowKey::of(item)));
     GODWIT_TRY(const OptionalRow current, draft.rows.find({.key = item.key()}));

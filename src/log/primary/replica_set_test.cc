@@ -426,6 +426,29 @@ TEST_F(Group, an_initial_sync_skips_an_object_that_a_working_primary_cannot_read
   EXPECT_EQ(set->find("b").value()->report().holes, 1);
 }
 
+TEST_F(Group, a_write_that_moves_an_unreadable_body_does_not_wait_for_that_body_forever) {
+  policy.degrades = true;
+  start({"a", "b"});
+  sleep(5s);
+  set_away("b", true);
+  ASSERT_TRUE(finish(put("first", "drops b")));
+  view("a").conditions.unreadable_key = "k";
+  ASSERT_TRUE(finish(put("k", kLarge + "unreadable")));
+  set_away("b", false);
+  while (set->current_leader()->record().members().empty()) sleep(100ms);
+  const auto make_older = [](Draft& draft) -> Result<void> {
+    GODWIT_TRY(OptionalRow row, draft.rows.find({.key = "k"}));
+    draft.erase(RowKey::of(*row));
+    row->set_table(format::VERSION);
+    row->clear_changed_at();
+    draft.put(*std::move(row));
+    return {};
+  };
+  view("a").conditions.refused_key = "k";  // The body keeps its name.
+  const Context limited = context.with_timeout(20s);
+  EXPECT_TRUE(finish(set->replica().write(limited, make_older)));
+}
+
 TEST_F(Group, an_unknown_object_with_our_id_raises_an_alert_only_after_a_loss) {
   const auto plant_own = [this](const std::string& key) {
     ViewBody bytes(as_bytes(kLarge));

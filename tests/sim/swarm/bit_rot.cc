@@ -7,6 +7,7 @@
 
 #include "sim/swarm/dice.h"
 #include "sim/swarm/operation.h"
+#include "sim/swarm/store_faults.h"
 #include "store/layers/forwarding.h"
 #include "store/objects.h"
 
@@ -119,6 +120,9 @@ asio::awaitable<void> BitRot::run() {
 }
 
 asio::awaitable<bool> BitRot::has_good_copy(const ListEntry& object) {
+  if (plan_.is_on_log() && plan_.has(Ingredient::refusals) && object.key.contains(kRefusedPrefix) &&
+      RefusalRule::draw(plan_).calls == RefusalRule::Calls::reads)
+    co_return false;
   for (const std::string& name : cluster_.options().stores) {
     if (name == victim_) continue;
     const Result<ObjectInfo> copy = co_await cluster_.store(name).head(context_, object.key);

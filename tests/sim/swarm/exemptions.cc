@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <array>
 #include <string_view>
 #include <utility>
@@ -103,6 +104,18 @@ constexpr auto kExemptions = std::to_array<ExemptionRow>({
 static_assert(kExemptions.size() == std::to_underlying(Exemption::forced_job) + 1);
 
 }  // namespace
+
+bool is_removed_by_log(Exemption exemption) {
+  using enum Exemption;
+  constexpr std::array kRemoved{conflict_with_rollback, unarchived_hole,  uncommitted_write,
+                                landing_on_hole,        inherited_events, async_parts,
+                                needless_review,        gap_in_target};
+  return std::ranges::count(kRemoved, exemption) > 0;
+}
+
+std::string_view name_of(Exemption exemption) {
+  return kExemptions[std::to_underlying(exemption)].name;
+}
 
 std::string Exemptions::text() const {
   std::string text;

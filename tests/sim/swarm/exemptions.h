@@ -54,6 +54,10 @@ enum class Exemption : std::uint8_t {
   forced_job,
 };
 
+/// Returns true for a limit of the old core that the log does not have.
+[[nodiscard]] bool is_removed_by_log(Exemption exemption);
+[[nodiscard]] std::string_view name_of(Exemption exemption);
+
 /// Counts the uses of the exemptions in one run.
 class Exemptions {
  public:

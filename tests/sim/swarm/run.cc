@@ -583,12 +583,13 @@ class Run {
              write.request.bucket == request.bucket &&
              (write.request.key == request.key || write.request.key.empty() || shares_record);
     };
-    if (!disaster_.permits_writes() && std::ranges::any_of(client_.history(), blocks))
+    if (!plan_.is_on_log() && !disaster_.permits_writes() &&
+        std::ranges::any_of(client_.history(), blocks))
       return exemptions_.excuse(Exemption::uncommitted_write);
     if (!request.key.starts_with(kRefusedPrefix) || request.verb == Verb::list_versions ||
         !failed.got("ServiceUnavailable"))
       return false;
-    if (!failed.is_write() &&
+    if (!plan_.is_on_log() && !failed.is_write() &&
         std::ranges::any_of(failovers(), std::bind_front(&Run::may_land_on_hole, this, request)))
       return exemptions_.excuse(Exemption::landing_on_hole);
     // The only good copy can be unreadable, or can have been in a store that is gone.
