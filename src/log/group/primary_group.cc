@@ -411,7 +411,8 @@ asio::awaitable<std::vector<StoreProbe>> PrimaryGroup::probe(const Context& cont
   co_return probes;
 }
 
-asio::awaitable<void> PrimaryGroup::scan_where_due(const Context& context) {
+asio::awaitable<bool> PrimaryGroup::scan_where_due(const Context& context) {
+  const Position before = replica().journal().received().end();
   for (const Member* const member : stores_->members()) {
     if (!member->is_available() || member->is_filling() || !member->replica()->is_scan_due())
       continue;
@@ -425,6 +426,7 @@ asio::awaitable<void> PrimaryGroup::scan_where_due(const Context& context) {
     failures_.report({"end a scan", member->name()}, finished);
     if (context.check() && (!is_complete || !finished)) member->replica()->postpone_scan();
   }
+  co_return replica().journal().received().end() != before;
 }
 
 asio::awaitable<void> PrimaryGroup::maintain() {
@@ -530,7 +532,9 @@ asio::awaitable<void> PrimaryGroup::close_within(Duration patience) {
   stop_.cancel();
   co_await loops_.join();
   const Context limited = Context(world_).with_timeout(patience);
-  co_await scan_where_due(limited.with_timeout(kLastScanTimeout));
+  const Context brief = limited.with_timeout(kLastScanTimeout);
+  // A target moves a stray object aside only once it has the primary's entry.
+  if (co_await scan_where_due(brief)) co_await stores_->drain(brief);
   co_await stores_->close(limited);
 }
 

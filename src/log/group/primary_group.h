@@ -89,7 +89,8 @@ class PrimaryGroup final : public group::GroupInterface {
   [[nodiscard]] Task<group::ReadResult> read(const Context& context, const RowFinder& find,
                                              const ReadOptions& options);
   [[nodiscard]] Result<RowFinder> finder_of(const std::string& key) const;
-  [[nodiscard]] asio::awaitable<void> scan_where_due(const Context& context);
+  /// Returns true if the log has grown meanwhile.
+  asio::awaitable<bool> scan_where_due(const Context& context);
   [[nodiscard]] asio::awaitable<void> maintain();
   [[nodiscard]] asio::awaitable<void> scrub_when_due();
   [[nodiscard]] Task<void> scrub_now(Member& member);

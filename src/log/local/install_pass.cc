@@ -177,6 +177,7 @@ class Installer::Pass {
   /// A lasting error concerns only this key, which then counts as installed until its next attempt.
   Task<void> execute_or_refuse(InstallStep step) {
     const Result<void> executed = co_await execute(step);
+    installer_.work_.at(key_).awaits_review = !executed && step == InstallStep::review;
     if (executed || step == InstallStep::review) co_return executed;
     // A copy within the store can be the first reader to meet damage.
     const Location* const source = step == InstallStep::preserve ? occupant()

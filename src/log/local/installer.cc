@@ -326,8 +326,11 @@ Task<void> Installer::wait_for_backlog(const Context& context, std::size_t max_k
 Task<void> Installer::wait_until_idle(const Context& context) {
   co_return co_await wait_until(context, [&] {
     const MonoTime now = world_.mono_now();
-    return not_installed_.empty() && active_ == 0 && parts_.bodies.next_deletion() > now &&
-           (queue_.empty() || queue_.begin()->first > now);
+    const auto awaits_review = [this](const std::string& key) {
+      return work_.at(key).awaits_review;
+    };
+    return std::ranges::all_of(not_installed_, awaits_review) && active_ == 0 &&
+           parts_.bodies.next_deletion() > now && (queue_.empty() || queue_.begin()->first > now);
   });
 }
 

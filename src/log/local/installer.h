@@ -169,6 +169,7 @@ class Installer {
     bool has_store_answered = false;  ///< after the last of those failures
     std::optional<WallTime> refused_since;
     bool is_awaited = false;
+    bool awaits_review = false;      ///< The last pass has ended for lack of the primary's verdict.
     std::set<std::string> suspects;  ///< the IDs of further bodies to examine
     std::set<std::string> damaged;   ///< those of them that await their repair
     /// A body that may have the key's name, although the catalog does not know that yet.

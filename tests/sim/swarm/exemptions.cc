@@ -107,9 +107,9 @@ static_assert(kExemptions.size() == std::to_underlying(Exemption::forced_job) + 
 
 bool is_removed_by_log(Exemption exemption) {
   using enum Exemption;
-  constexpr std::array kRemoved{conflict_with_rollback, unarchived_hole,  uncommitted_write,
-                                landing_on_hole,        inherited_events, async_parts,
-                                needless_review,        gap_in_target};
+  constexpr std::array kRemoved{conflict_with_rollback, uncommitted_write, landing_on_hole,
+                                inherited_events,       async_parts,       needless_review,
+                                gap_in_target};
   return std::ranges::count(kRemoved, exemption) > 0;
 }
 

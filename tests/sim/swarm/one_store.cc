@@ -61,10 +61,11 @@ asio::awaitable<std::optional<Violation>> OneStore::check_reviews() {
   for (const ReviewItem& item : page->items) {
     if (item.kind == ReviewKind::dead_letter && item.key.contains(kRefusedPrefix)) continue;
     context_.world().mark("an object of a single store awaits review");
-    // A failover also sets deletes aside.
-    const Verb last = item.kind == ReviewKind::set_aside ? Verb::remove : Verb::restore;
     const auto is_cause = [&, path = without_hostile_suffix(item.key)](const Operation& each) {
-      return each.request.verb <= last && !each.is_ok() && path_of(each.request) == path;
+      // A failover also sets deletes and new buckets aside.
+      const bool fits =
+          item.kind == ReviewKind::set_aside ? each.is_write() : each.request.verb <= Verb::restore;
+      return fits && !each.is_ok() && path_of(each.request) == path;
     };
     if (std::ranges::none_of(client_.history(), is_cause) &&
         (item.kind != ReviewKind::conflict || --leftovers < 0))
