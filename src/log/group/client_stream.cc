@@ -24,8 +24,7 @@ Task<std::size_t> ClientStream::read(MutableByteSpan into) {
 Task<void> ClientStream::restart(const Context& context, Replica& replica, StagedBody staged) {
   if (bytes_ == nullptr) co_return Result<void>();
   staged.copies.clear();
-  GODWIT_CO_TRY(GetResult copy,
-                co_await replica.bodies().open(context, staged.body, staged.location, {}));
+  GODWIT_CO_TRY(GetResult copy, co_await replica.stager().open(context, staged));
   copy_ = std::move(copy.body);
   staged_ = std::move(staged.object);
   bytes_->begun.clear();

@@ -213,7 +213,7 @@ Task<Receipt> PrimaryGroup::write(const Context& context, Leader& leader, const 
   const Mode mode = options.mode.value_or(stores_->policy().mode);
   const Result<std::uint64_t> index = co_await leader.write(context, decision, bodies, mode);
   // If the copy is unreadable, the client has to repeat the put.
-  if (!bodies.empty() && leader.has_ended())
+  if (!bodies.empty() && &leader != stores_->current_leader())
     std::ignore =
         co_await stream.restart(context, *leader.primary().replica(), std::move(bodies.back()));
   if (!index && index.error().outcome() != Outcome::applied) co_return fail(index.error());

@@ -113,7 +113,6 @@ class Replica {
   [[nodiscard]] Task<void> sweep_spares(const Context& context, const std::string& first = {});
 
   [[nodiscard]] Catalog& catalog() { return catalog_; }
-  [[nodiscard]] Bodies& bodies() { return *bodies_; }
   [[nodiscard]] Installer& installer() { return *installer_; }
   [[nodiscard]] Store& store() { return resources_.store; }
   [[nodiscard]] Run& run() { return *run_; }

@@ -36,6 +36,11 @@ class Stager {
   /// Returns true if `stage` would make no request.
   [[nodiscard]] bool stays_inline(const std::string& key,
                                   const transfer::PrefetchedBody& bytes) const;
+  /// Reads back a body that is not inline, and that no entry has taken. Errors: as for
+  /// Bodies::open.
+  [[nodiscard]] Task<GetResult> open(const Context& context, const StagedBody& staged) {
+    co_return co_await parts_.bodies.open(context, staged.body, staged.location, {});
+  }
 
  private:
   [[nodiscard]] Task<PutResult> upload(const Context& context, const Destination& to,

@@ -32,10 +32,10 @@ NodeSet::NodeSet(World& world, const Setup& own, Cluster cluster, const ReplicaS
 Task<void> NodeSet::start(const Context& context) {
   GODWIT_CO_CHECK(co_await open_members(context));
   served_ = world_.mono_now();
-  for (RemoteNode& other : others_) loops_.spawn(other.run(background()));
-  loops_.spawn(lease_.run(background()));
-  loops_.spawn(supervise(background()));
-  loops_.spawn(record_incidents(background()));
+  for (RemoteNode& other : others_) loops_.spawn(other.run(background_));
+  loops_.spawn(lease_.run(background_));
+  loops_.spawn(supervise(background_));
+  loops_.spawn(record_incidents(background_));
   co_return Result<void>();
 }
 
@@ -102,7 +102,7 @@ void NodeSet::update_nodes() {
   }
   update_targets();
   for (RemoteNode* const node : ended) node->disconnect();
-  for (RemoteNode* const node : begun) loops_.spawn(node->run(background()));
+  for (RemoteNode* const node : begun) loops_.spawn(node->run(background_));
 }
 
 Task<void> NodeSet::set_seat(const Context& context, const std::string& store, bool has_seat) {

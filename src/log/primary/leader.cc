@@ -71,7 +71,7 @@ Feed& Leader::add_feed(Peer& target, const Position& previous) {
 }
 
 void Leader::set_targets(std::span<Peer* const> targets) {
-  if (has_ended()) return;
+  if (stop_.token().cancelled()) return;
   GODWIT_ASSERT(!is_alone());
   std::map<std::string, Feed::Status> replaced;
   std::vector<Feed*> ended;
@@ -124,7 +124,7 @@ void Leader::ship(const format::Entry& entry, std::span<StagedBody> bodies) {
 }
 
 void Leader::update() {
-  if (is_alone() || has_ended() || std::exchange(is_updating_, true)) return;
+  if (is_alone() || stop_.token().cancelled() || std::exchange(is_updating_, true)) return;
   // A target may serve reads, so it must not get ahead of the primary's catalog.
   const auto update_feeds = [this] {
     for (Feed& feed : feeds_)
@@ -200,13 +200,14 @@ Result<void> Leader::check_loss() const {
 }
 
 Task<void> Leader::wait_until(const Context& context, std::function<bool()> is_met) {
-  GODWIT_CO_CHECK(co_await changed_.wait_until(context, [&] { return is_met() || has_ended(); }));
+  GODWIT_CO_CHECK(
+      co_await changed_.wait_until(context, [&] { return is_met() || stop_.token().cancelled(); }));
   co_return is_met() ? Result<void>() : fail(primary_has_moved());
 }
 
 Task<void> Leader::wait_for_targets(const Context& context, Mode mode) {
   GODWIT_CO_CHECK(replica().sequencer().admit());
-  if (has_ended()) co_return fail(primary_has_moved());
+  if (stop_.token().cancelled()) co_return fail(primary_has_moved());
   const auto is_ready = [&] {
     const Need need = voters_.need_of(mode);
     return count_feeds(need.feeds, &Feed::is_in_sync) >= need.count;
@@ -233,7 +234,7 @@ Task<StagedBody> Leader::stage(const Context& context, const std::string& key,
   Result<StagedBody> staged =
       co_await (is_alone ? replica().stage(working.context(), to, bytes)
                          : stage_at_once(working.context(), to, bytes, need));
-  co_return !staged && has_ended() ? fail(primary_has_moved()) : std::move(staged);
+  co_return !staged && stop_.token().cancelled() ? fail(primary_has_moved()) : std::move(staged);
 }
 
 Task<StagedBody> Leader::stage_at_once(const Context& context, const Destination& to,
@@ -275,7 +276,7 @@ Task<StagedBody> Leader::stage_at_once(const Context& context, const Destination
 
   for (Copy& copy : std::span(copies).subspan(1)) {
     if (copy.result && result) result->copies[copy.feed->target().name()] = *copy.result;
-    if (copy.result || !result || has_ended()) continue;
+    if (copy.result || !result || stop_.token().cancelled()) continue;
     if (context.check()) copy.feed->distrust();
     // Any other target gets the body from its feed.
     if (!policy_.degrades && count_feeds(need.feeds, &Feed::is_in_sync) < need.count) {
@@ -402,7 +403,7 @@ Task<void> Leader::protect(const Context& context, std::uint64_t index, const st
   std::erase_if(targets.feeds, [](const Feed* feed) { return !feed->is_in_sync(); });
   targets.count = targets.feeds.size();
   const Result<void> copied = co_await wait_for_copies(context, targets, index, bucket);
-  if (!copied && has_ended()) co_return fail(primary_has_moved());
+  if (!copied && stop_.token().cancelled()) co_return fail(primary_has_moved());
   for (Feed& feed : feeds_) {
     if (!feed.has(index, bucket))
       feed.status.missed_protection = std::max(feed.status.missed_protection, index);

@@ -97,7 +97,6 @@ class Leader {
   [[nodiscard]] Roster& roster() { return roster_; }
   /// Returns true if the epoch has begun without targets, and so cannot get any.
   [[nodiscard]] bool is_alone() const { return first_ == Position(); }
-  [[nodiscard]] bool has_ended() const { return stop_.token().cancelled(); }
   [[nodiscard]] bool has_committed() const { return is_alone() || progress_.commit > 0; }
   /// Returns the last entry that reads at the primary show. REQUIRES: `has_committed`.
   [[nodiscard]] Position last_visible() const {

@@ -29,8 +29,8 @@ Task<void> LocalSet::start(const Context& context) {
   Result<void> acted = co_await act(context);
   if (members_.size() == 1) GODWIT_CO_CHECK(acted);
   if (!acted) obstacle_ = std::move(acted).error();
-  loops_.spawn(supervise(background()));
-  loops_.spawn(keep_state(background()));
+  loops_.spawn(supervise(background_));
+  loops_.spawn(keep_state(background_));
   // A short job should see the writes of the earlier jobs, whichever stores those have reached.
   if (const std::shared_ptr<Leader> leader = leader_)
     std::ignore = co_await leader->wait_for_replay(context.with_timeout(kReplayPatience));
@@ -192,7 +192,7 @@ Task<void> LocalSet::add(const Context& context, const Setup& store) {
   Member& member = members_.emplace_back(
       world_, *this, Replica::Resources{store.store, store.database, failures_}, store.options);
   member.has_seat = false;
-  loops_.spawn(member.run(background()));
+  loops_.spawn(member.run(background_));
   // The first target changes how the primary treats deletes and missing bodies.
   if (was_alone) co_await reopen(context, {local_});
   update_targets();

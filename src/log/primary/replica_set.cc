@@ -49,7 +49,7 @@ ReplicaSet::ReplicaSet(World& world, std::span<const Setup> stores,
 Task<void> ReplicaSet::open_members(const Context& context) {
   // How long the other stores may take, once one has opened. Outlasts a claim's wait.
   constexpr Duration kOpeningPatience = kHandoverTime + 2s;
-  for (Member& member : members_) loops_.spawn(member.run(background()));
+  for (Member& member : members_) loops_.spawn(member.run(background_));
   const auto has_tried_all = [this] { return std::ranges::none_of(members_, &Member::is_opening); };
   GODWIT_CO_CHECK(co_await changed_.wait_until(
       context, [&] { return has_tried_all() || std::ranges::any_of(members_, &Member::is_open); }));

@@ -121,7 +121,6 @@ class ReplicaSet : public Member::Group {
   ReplicaSet(World& world, std::span<const Setup> stores, const ReplicaSetOptions& options,
              FailureLog& failures);
 
-  [[nodiscard]] Context background() const { return Context(world_).with_cancel(stop_.token()); }
   /// Starts the members, and waits until one is open. Errors: as for `start`.
   [[nodiscard]] Task<void> open_members(const Context& context);
   /// Records the outcome of an attempt to give the group a leader.
@@ -175,6 +174,7 @@ class ReplicaSet : public Member::Group {
   KeyLocks turn_;  ///< held for each succession
   ConditionVariable changed_;
   CancelSource stop_;
+  const Context background_ = Context(world_).with_cancel(stop_.token());
   TaskGroup loops_;
 };
 
