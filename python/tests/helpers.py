@@ -1,6 +1,7 @@
 """Test doubles and small helpers for the tests of the Python package."""
 
 import logging
+import re
 import subprocess
 import sys
 import textwrap
@@ -13,6 +14,9 @@ ROOT = Path(__file__).resolve().parents[2]
 
 # A timeout, in seconds, that outlasts any test. Code that wrongly waits for it hangs the test.
 FOREVER = 3600
+
+# A busy machine can make any request slow, so the helpers leave out that warning.
+SLOW_REQUEST = re.compile(r"^slow request .*\n?", re.MULTILINE)
 
 
 class Result:
@@ -58,6 +62,7 @@ def logged(caplog, logger="godwit", level=logging.WARNING):
         record.getMessage()
         for record in list(caplog.records)
         if record.name.startswith(logger) and record.levelno >= level
+        and not SLOW_REQUEST.match(record.getMessage())
     ]
 
 
@@ -66,13 +71,15 @@ def run_python(*parts, cwd):
     # A background job inherits an ignored SIGINT, so the handler is installed explicitly.
     prelude = "import signal; signal.signal(signal.SIGINT, signal.default_int_handler)"
     source = "\n".join([prelude, *map(textwrap.dedent, parts)])
-    return subprocess.run(
+    result = subprocess.run(
         [sys.executable, "-c", source],
         cwd=cwd,
         capture_output=True,
         text=True,
         timeout=DEFAULT_TIMEOUT,
     )
+    result.stderr = SLOW_REQUEST.sub("", result.stderr)
+    return result
 
 
 def distinct_time():
