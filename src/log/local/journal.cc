@@ -17,6 +17,19 @@ void keep(NamedBodies& named, StagedBody body, const Place& segment) {
   named.keep(id, std::move(body));
 }
 
+/// Returns the spares that the catalog has for the bodies which `pieces` bring anew.
+Result<std::vector<std::string>> earlier_spares(const CatalogRows& rows,
+                                                std::span<const Committed* const> pieces) {
+  std::vector<std::string> spares;
+  for (const Committed* const piece : pieces) {
+    for (const format::Location& staged : piece->staged) {
+      GODWIT_TRY(const auto body, rows.locate(staged.id()));
+      if (body && body->has_spare_object()) spares.push_back(body->spare_object());
+    }
+  }
+  return spares;
+}
+
 /// Returns the keys that `pieces` change only in order to describe this store's objects.
 std::set<std::string> only_imported_keys(std::span<const Committed* const> pieces) {
   std::set<std::string> keys;
@@ -339,6 +352,11 @@ Task<void> Journal::apply(const Context& context, std::size_t steps) {
   for (Pending* const pending : entries) {
     for (Committed& piece : pending->pieces) named_.add_locations(piece);
   }
+  std::vector<std::string> replaced;
+  if (*revives) {
+    const auto find = [&pieces](const CatalogRows& rows) { return earlier_spares(rows, pieces); };
+    GODWIT_CO_TRY(replaced, co_await parts_.catalog.read(context, find));
+  }
   std::ranges::sort(entries, {}, [](const Pending* each) { return each->last().sequence(); });
   std::vector<const Committed*> passed;
   auto next = entries.begin();
@@ -348,6 +366,7 @@ Task<void> Journal::apply(const Context& context, std::size_t steps) {
   }
   const bool is_inherited = entries.front()->is_inherited;
   GODWIT_CO_TRY(const auto keys, co_await parts_.catalog.apply(context, pieces, passed));
+  for (std::string& spare : replaced) parts_.installer.discard(std::move(spare));
   const std::set<std::string> imported = only_imported_keys(pieces);
   for (Pending* const entry : entries) {
     for (const Committed& piece : entry->pieces) finish(piece);
