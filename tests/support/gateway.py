@@ -52,8 +52,9 @@ def multipart_etag_of(parts):
 def _read_late_error(http_response, parsed, **_):
     """Fills in an error that has followed an early status 200, which an old botocore leaves out."""
     if http_response.status_code >= 300 and "Error" not in parsed:
-        document = xml.etree.ElementTree.fromstring(http_response.content)
-        parsed["Error"] = {field.tag: field.text for field in document}
+        with contextlib.suppress(xml.etree.ElementTree.ParseError):  # botocore raises its own error.
+            document = xml.etree.ElementTree.fromstring(http_response.content)
+            parsed["Error"] = {field.tag: field.text for field in document}
 
 
 def client_of(endpoint, key=KEY, secret=SECRET, verify=None, **config):
