@@ -118,7 +118,7 @@ Decoder::Fields Decoder::with_number(Fields sorted, std::uint32_t number) {
 
 const Field& Decoder::as(Field::Type type, const Field& field) {
   require(field.type == type || field.type == Field::Type::missing);
-  return field;
+  return field;  // NOLINT(*-return-const-ref-from-parameter): callers pass a decoded field
 }
 
 bool Decoder::take_memory(Bytes size) {

@@ -137,7 +137,6 @@ TEST_F(WitnessTest, an_expiry_that_overtakes_the_renewal_ends_the_lease) {
   acquire();
   EXPECT_TRUE(check());
   wait(3s);
-  // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
   primary_link_->before_next_put = [this]() -> Task<void> {
     EXPECT_TRUE(has_ended(co_await target_->check_lease(context_, lease_)));
     co_return Result<void>();

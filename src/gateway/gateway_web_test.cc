@@ -614,7 +614,6 @@ TEST_F(GatewayWebTest, reencryption_does_not_authenticate_a_planted_value) {
     fields["acl_mac"] = objects::grant_mac("another secret", "data", "acl", "public-read");
     fields[objects::kObjectSecretsField] = "lost";
   };
-  // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
   const auto edit = [&]() -> Task<void> {
     co_return objects::to_result(co_await registry.buckets().edit("data", std::string(), plant));
   };

@@ -59,7 +59,6 @@ TEST_F(DnsCacheTest, a_silent_resolver_blocks_one_thread_and_no_caller) {
   };
   DnsCache cache(world_,
                  {.max_age = {}, .max_wait = std::chrono::milliseconds(1), .resolve = hang});
-  // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
   const auto look_up_often = [&]() -> Task<void> {
     for (int i = 0; i < 24; ++i) {
       const Result<Addresses> found = co_await cache.look_up(context_, host_);

@@ -343,7 +343,6 @@ TEST_F(TlsTest, a_burst_starts_few_handshakes_and_does_not_delay_a_heartbeat) {
   Request heartbeat = request_to(server.port());
   heartbeat.lane = Lane::control;
   results.resize(40);
-  // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
   const auto burst = [&]() -> asio::awaitable<void> {
     TaskGroup requests(world.executor());
     for (auto& result : results)

@@ -54,7 +54,6 @@ Task<UploadedPart> write_part_data(const Bucket& bucket, const std::string& id,
   UploadedPart part{.number = number, .size = body.size.value_or(0), .token = world.random()};
   HashedUpload hashed(world, {body.body, part.size}, body.etag.empty());
   bool is_stored = false;
-  // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
   const auto describe = [&]() -> asio::awaitable<void> {
     part.etag = co_await hashed.md5_or(body.etag);
     part.modified = world.wall_now();
@@ -358,7 +357,6 @@ S3Task<UploadedPart> Uploads::put_part(const Bucket& bucket, const UploadId& upl
     described = encoder.describe(std::move(part), checksum);
   };
   std::optional<Result<void>> recorded;
-  // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
   const auto record_early = [&](UploadedPart part) -> asio::awaitable<void> {
     describe(std::move(part));
     const auto earlier = co_await table.read(key);

@@ -26,7 +26,6 @@ TEST(SmallGets, share_a_call_that_leaves_out_large_and_missing_objects) {
   const replica::RecentBodies bodies(*store);
   int calls = 0;
   Batcher<KeyRequest, SmallObject> gets(
-      // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
       [&](const Context&, const std::vector<KeyRequest>& keys) -> Task<std::vector<SmallObject>> {
         ++calls;
         const std::string arguments = encode(keys);
@@ -35,7 +34,6 @@ TEST(SmallGets, share_a_call_that_leaves_out_large_and_missing_objects) {
       });
   const std::vector<KeyRequest> keys{{"empty"}, {"small"}, {"large"}, {"missing"}};
   std::vector<Result<std::optional<SmallObject>>> got(keys.size());
-  // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
   const auto get_all = [&]() -> asio::awaitable<void> {
     TaskGroup tasks(world.executor());
     for (std::size_t i = 0; i < keys.size(); ++i)

@@ -202,7 +202,6 @@ TEST_F(PrimaryReplicaTest, a_failover_counts_a_large_backlog_instead_of_checking
   open();
   outages_["nyc3"] = Outage::hangs;
   Window window(world_, 256);
-  // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
   const auto write_key = [this](std::size_t i) -> Task<void> {
     GODWIT_CO_CHECK(co_await write(std::to_string(i), "1", {}));
     co_return Result<void>();

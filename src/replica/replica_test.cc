@@ -360,7 +360,6 @@ TEST_F(ReplicaTest, a_copy_whose_result_failed_to_commit_is_resolved_before_the_
     const std::string key = "k" + std::to_string(round);
     put(a_, key, "1");
     const catalog::FeedEntry offer = run(a_.replica->read_key(context_, key)).value();
-    // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
     const auto apply_twice = [&]() -> Task<Applied> {
       GODWIT_CO_CHECK(co_await b_.replica->applier().apply(context_, *a_.peer, offer));
       co_await asio::post(world_.executor(), asio::use_awaitable);  // the result's commit begins

@@ -38,7 +38,7 @@ Extras::Extras(const Context& context, StorePair stores, ExtrasOptions options,
     : context_(context),
       stores_(stores),
       options_(options),
-      resources_(resources),
+      resources_(std::move(resources)),
       keys_(context.world(), state_directory,
             "extras-" +
                 pair_name(stores.source.identity().location, stores.target.identity().location)) {}

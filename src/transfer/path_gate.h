@@ -20,7 +20,9 @@ namespace godwit::transfer {
 class PathGate {
  public:
   PathGate(const Store& target, Jobs& jobs, CopyResources resources)
-      : check_path_(target.capabilities().check_path), jobs_(jobs), resources_(resources) {}
+      : check_path_(target.capabilities().check_path),
+        jobs_(jobs),
+        resources_(std::move(resources)) {}
 
   /// Examines the next source object; `target` is the target's entry or null. Returns true if this
   /// class will copy or skip the object instead of the caller; `source` may then be moved from.

@@ -107,7 +107,6 @@ Task<std::string> in_session(const ShardCall& call, SessionWork work) {
     find = [s3, &call](const std::string& key) {
       return s3->call(find_restored_bucket, call, key);
     };
-  // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its call.
   const auto run = [&](node::Session& session) -> Task<std::string> {
     const Context context = session.streaming_context({}, call.origin.request_id);
     const node::StopScope scope(context.with_permit(call.permit), call.stop);

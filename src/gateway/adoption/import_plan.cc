@@ -291,7 +291,6 @@ Task<ImportPreview> plan_imports(const Context& context, http::Transport& transp
   GODWIT_CO_TRY(const std::vector<std::string> names, co_await service.buckets(context));
   GODWIT_CO_TRY(const s3::ServiceDefaults defaults, co_await service.defaults(context));
   std::vector<ImportPlan> plans(names.size());
-  // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
   const auto plan_one = [&](std::size_t i) -> Task<void> {
     if (check_bucket_name(names[i])) {
       GODWIT_CO_TRY(plans[i], co_await plan_import(context, service, names[i]));

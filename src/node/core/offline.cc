@@ -202,7 +202,6 @@ std::vector<FoundMarker> read_markers(const std::vector<StoreSpec>& stores,
     // Any call would create a missing database, even on the mount point of an unmounted disk.
     const bool is_absent =
         stores[i].scheme == "rocksdb" && !world.disk().stat(stores[i].name + "/CURRENT");
-    // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
     const auto read = [is_absent, &into = names[i]](const Context& context,
                                                     Store& store) -> Task<void> {
       if (is_absent) co_return Result<void>();
@@ -229,7 +228,6 @@ bool are_names_swapped(const GroupConfig& config, const std::vector<StoreSpec>& 
   std::vector<WallTime> creations;
   std::vector<Visit> visits;
   for (std::size_t i = 0; i < stores.size(); ++i) {
-    // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
     const auto read = [&, i](const Context& context, Store& store) -> Task<void> {
       GODWIT_CO_TRY(const group::StoredNames names, co_await group::load_names(world, options));
       GODWIT_CO_TRY(const auto marker, co_await replica::read_marker(context, store));

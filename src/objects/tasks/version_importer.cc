@@ -108,7 +108,6 @@ bool is_permanent_refusal(const Error& error) {
 }
 
 Task<void> VersionImporter::predict() {
-  // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
   return walk([this](const KeyVersions& versions) -> Task<void> {
     for (std::size_t i = 0; i < versions.size(); ++i) std::ignore = admit(versions, i);
     co_return Result<void>();
@@ -121,7 +120,6 @@ Task<void> VersionImporter::import(const Bucket& bucket) {
 
 Task<void> VersionImporter::count_later(const Bucket& bucket, WallTime start) {
   subject_ = "later versions";
-  // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
   return walk([this, &bucket, start](const KeyVersions& versions) -> Task<void> {
     for (const s3::ListedVersion& version : versions) {
       const auto key = bucket.key_of(version.entry.key);

@@ -162,7 +162,6 @@ Task<bool> sweep_kept_for_holes(const Context& context, ReplicaCore& core) {
   while (true) {
     GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(context));
     if (page.empty()) co_return has_rest;
-    // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
     const auto check = [&](std::size_t i) -> Task<void> {
       const std::string& name = page[i].key;
       const std::string body =

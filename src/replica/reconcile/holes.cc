@@ -113,7 +113,6 @@ Task<void> Holes::write(const Context& context, const Held& held, const LocalWri
 Task<void> Holes::copy(const Context& context, const Held& held, const LocalWrite& write,
                        const IntentLog::Send& send, Bytes size, Peer* source) {
   std::optional<Error> in_doubt;  // the error of a first attempt that could not be abandoned
-  // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
   const auto attempt = [&]() -> Task<IntentLog::Executed> {
     GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
     // A copy that gets HTTP 500 is in doubt for a whole window, whereas a read tells at once.

@@ -80,7 +80,6 @@ Task<Placement::Place> Placement::place(const Context& context, const std::strin
   names.push_back(escaped_name(key));
   names.push_back(key);
   bool has_own_name = false;
-  // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
   const auto look = [&](std::size_t i) -> Task<void> {
     GODWIT_CO_TRY(const bool exists, co_await is_taken(context, names[i]));
     (names[i] == key ? has_own_name : is_blocked) |= exists;

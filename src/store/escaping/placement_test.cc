@@ -79,7 +79,6 @@ class TwoNames : public testing::Test {
 TEST_F(TwoNames, concurrent_writes_of_colliding_and_long_keys_lose_nothing) {
   const std::vector<std::string> keys = {"a/b", "a", "a/b/c", "a/d", std::string(600, 'k')};
   Contents expected;
-  // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
   const auto change = [&](std::size_t i) -> Task<void> {
     if (world_.random() % 2 == 0) {
       expected.erase(keys[i]);

@@ -74,8 +74,9 @@ Names unpack_names(Unpacker& from) {
 std::optional<Record> without_hex(Record record) {
   const auto shorten = [](std::string& text) {
     std::optional<std::string> bytes = from_hex(text);
-    if (bytes) text = *std::move(bytes);
-    return bytes.has_value();
+    if (!bytes) return false;
+    text = *std::move(bytes);
+    return true;
   };
   if (!shorten(record.content_etag)) return std::nullopt;
   for (auto& [name, value] : record.metadata.user) {

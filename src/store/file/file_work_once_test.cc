@@ -5,6 +5,7 @@
 #include "store/objects.h"
 #include "support/run_task.h"
 #include "support/sim/sim_world.h"
+#include "world/signal.h"
 
 namespace godwit::file {
 namespace {

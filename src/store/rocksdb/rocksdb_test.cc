@@ -404,7 +404,6 @@ TEST_F(Runs, faults_and_crashes_lose_no_acknowledged_write) {
 
 TEST_F(RocksdbStore, an_abandoned_batch_does_not_make_puts_wait_for_other_abandoned_jobs) {
   using namespace std::chrono_literals;
-  // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
   const auto race = [this]() -> Task<PutResult> {
     world_.disk().faults("/") = {.longest_delay = 10h};
     EXPECT_FALSE(co_await read_object(context_.with_timeout(1s), *store_, "slow"));
@@ -418,7 +417,6 @@ TEST_F(RocksdbStore, an_abandoned_batch_does_not_make_puts_wait_for_other_abando
 
 TEST_F(RocksdbStore, a_put_that_timed_out_neither_fails_its_batch_nor_undoes_a_later_delete) {
   using namespace std::chrono_literals;
-  // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
   const auto race = [this](Bytes size) -> Task<void> {
     const MonoTime begun = world_.mono_now();
     Result<PutResult> patient;

@@ -68,8 +68,8 @@ class Search {
   };
   struct Node {
     State state;
-    const char* event;
-    std::size_t parent;
+    const char* event = nullptr;
+    std::size_t parent = 0;
     std::size_t follower = kEnd;  ///< the last state that `progress` offers
   };
 

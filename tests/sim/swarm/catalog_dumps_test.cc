@@ -244,7 +244,6 @@ TEST_F(CatalogDumps, a_late_copy_of_a_killed_job_revives_no_deleted_key) {
   programs_.options().round_trip = 100ms;
   job();
   begin({{"y", "1"}});
-  // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
   const auto delay_the_copy = [this]() -> asio::awaitable<void> {
     (co_await context_.sleep(35ms)).value();  // the primary has the object by then
     programs_.options().late = 1;

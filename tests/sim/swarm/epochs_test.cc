@@ -253,7 +253,6 @@ class StaleSettings : public ScriptedTest {
  protected:
   /// Sends a request to the node "b", which is not the primary.
   std::string send_to_b(test::S3Request request) {
-    // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
     const auto send = [&]() -> Task<test::S3Response> {
       co_return co_await cluster_.node_of("b").s3->send(std::move(request));
     };

@@ -25,7 +25,6 @@ class StaleReads : public ScriptedTest {
   /// Sends a request. A client that waits for the primary gives up after a second.
   test::S3Response ask(const std::string& store, test::S3Request request) {
     request.connection.close_after = 1s;
-    // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
     const auto send = [&]() -> Task<test::S3Response> {
       co_return co_await cluster_.node_of(store).s3->send(std::move(request));
     };

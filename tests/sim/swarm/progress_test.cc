@@ -124,7 +124,6 @@ TEST_P(TargetProgress, pushes_that_write_nothing_do_not_hide_that_writes_hang) {
 TEST_P(TargetProgress, deletes_and_moved_versions_do_not_hide_that_uploads_hang) {
   constexpr int kKeys = 6;
   Client other(world_, cluster_, story_);
-  // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
   const auto write = [&](Verb verb, int number) -> asio::awaitable<void> {
     const Request request{verb, "docs", std::to_string(number), "", verb == Verb::put ? "old" : ""};
     const Response response = co_await other.send(primary_node(), request);
