@@ -37,6 +37,7 @@ struct NameFacts {
   Occupant occupant = Occupant::unseen;
   bool is_settled = false;  ///< applies to the key's own name
   bool is_refused = false;  ///< the store has refused to change it, and no retry is due
+  bool is_damaged = false;  ///< The current body awaits its repair, so every copy may be needed.
   Spare of_current = Spare::none;
   Spare of_occupant = Spare::none;
 };
@@ -61,7 +62,7 @@ enum class InstallStep : std::uint8_t {
   const bool is_empty = name.occupant == Occupant::nothing || name.occupant == Occupant::staged;
   if (name.has_current ? name.occupant == Occupant::current : is_empty) {
     if (!name.is_settled) return settle;
-    return name.of_current == Spare::none ? done : release;
+    return name.of_current == Spare::none || name.is_damaged ? done : release;
   }
   if (name.has_current && name.of_current == Spare::none) return fetch;
   if (name.is_refused) return done;

@@ -19,6 +19,8 @@ class ProcessStore final : public ForwardingStore {
     std::string refused_key = {};     ///< Puts and copies to this key fail with permission_denied.
     std::string unreadable_key = {};  ///< Gets of this key fail as after HTTP 500.
     std::string slow_prefix = {};     ///< `put_delay` applies to these keys.
+    std::string full_key = {};        ///< Puts and copies to this key fail with no_space.
+    std::string bad_sector_key = {};  ///< Gets of this key fail as after EIO, until the next put.
     bool is_dead = false;
   };
 
@@ -44,6 +46,8 @@ class ProcessStore final : public ForwardingStore {
                       const GetOptions& options) override {
     ++gets;
     if (key == conditions.unreadable_key) co_return fail(Code::unavailable, "injected");
+    if (key == conditions.bad_sector_key)
+      co_return fail(Error(Code::unavailable, "injected").with(Retry::never));
     co_return co_await delayed(context, shared_.get(context, key, options));
   }
   std::unique_ptr<Listing> list(const ListOptions& options) override {
@@ -56,27 +60,30 @@ class ProcessStore final : public ForwardingStore {
                       const PutOptions& options) override {
     GODWIT_CO_CHECK(co_await begin_put(context, key));
     GODWIT_CO_TRY(const std::string bytes, co_await read_all(*upload.body, upload.size));
-    co_return co_await write<PutResult>(context, [=, this](Context later) -> Task<PutResult> {
-      ViewBody body(as_bytes(bytes));
-      co_return co_await shared_.put(later, key, {&body, bytes.size()}, options);
-    });
+    co_return co_await write<PutResult>(
+        context, [this, key, bytes, options](Context later) -> Task<PutResult> {
+          ViewBody body(as_bytes(bytes));
+          co_return co_await shared_.put(later, key, {&body, bytes.size()}, options);
+        });
   }
   Task<PutResult> copy(const Context& context, const std::string& key, const CopySource& source,
                        const PutOptions& options) override {
     GODWIT_CO_CHECK(co_await begin_put(context, key));
     CopySource shared_source = source;
     shared_source.store = &shared_;
-    co_return co_await write<PutResult>(context, [=, this](Context later) -> Task<PutResult> {
-      co_return co_await shared_.copy(later, key, shared_source, options);
-    });
+    co_return co_await write<PutResult>(
+        context, [this, key, shared_source, options](Context later) -> Task<PutResult> {
+          co_return co_await shared_.copy(later, key, shared_source, options);
+        });
   }
   using Removed = std::vector<Result<void>>;
   Task<Removed> remove(const Context& context, std::span<const std::string> keys,
                        const RemoveOptions& options) override {
     const std::vector<std::string> own_keys(keys.begin(), keys.end());
-    co_return co_await write<Removed>(context, [=, this](Context later) -> Task<Removed> {
-      co_return co_await shared_.remove(later, own_keys, options);
-    });
+    co_return co_await write<Removed>(context,
+                                      [this, own_keys, options](Context later) -> Task<Removed> {
+                                        co_return co_await shared_.remove(later, own_keys, options);
+                                      });
   }
 
  private:
@@ -104,6 +111,8 @@ class ProcessStore final : public ForwardingStore {
   Task<void> begin_put(const Context& context, const std::string& key) {
     ++puts;
     if (key == conditions.refused_key) co_return fail(Code::permission_denied, "injected");
+    if (key == conditions.full_key) co_return fail(Code::no_space, "injected");
+    if (key == conditions.bad_sector_key) conditions.bad_sector_key.clear();
     const bool is_slow = key.starts_with(conditions.slow_prefix);
     co_return co_await context.sleep(is_slow ? conditions.put_delay : Duration());
   }

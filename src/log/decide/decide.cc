@@ -299,7 +299,7 @@ Row review_item(Row version) {
 Result<void> put_review_item(Draft& draft, Row item) {
   GODWIT_TRY(const OptionalRow row, draft.rows.find({format::RECORD, std::string(kEpochKey)}));
   format::EpochRecord record;
-  if (!row || !record.ParseFromString(row->value()) || record.last_unproven() > 0)
+  if (!row || !record.ParseFromString(row->value()) || record.last_loss() > 0)
     item.clear_is_leftover();
   draft.put(std::move(item));
   return {};

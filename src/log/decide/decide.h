@@ -43,7 +43,7 @@ using RowLookup = std::function<Result<OptionalRow>(const RowKey&)>;
 
 /// Returns the review item that keeps the body of `version`. Every store may lack that body.
 [[nodiscard]] format::Row review_item(format::Row version);
-/// Adds a review item, which stays a leftover only if every epoch of the group has had a proof.
+/// Adds a review item, which stays a leftover only if the group has never had a loss.
 /// Errors: those of the draft's rows.
 [[nodiscard]] Result<void> put_review_item(Draft& draft, format::Row item);
 

@@ -73,7 +73,7 @@ Result<OptionalRow> KeyHistory::remove(std::uint64_t original_time) {
 }
 
 Result<OptionalRow> KeyHistory::remove_version(const replica::DeleteVersion& request) {
-  GODWIT_TRY(const OptionalRow version, find(request.version));
+  GODWIT_TRY(OptionalRow version, find(request.version));
   if (!version) return version;
   GODWIT_CHECK(check_removable(lock_of(version->attributes()), request, draft_.now));
   const bool is_current = version->table() == format::OBJECT;
@@ -107,6 +107,7 @@ Result<OptionalRow> KeyHistory::change_lock(const replica::SetLock& request) {
   GODWIT_TRY(const ObjectLock lock, changed_lock(lock_of(attributes), request, draft_.now));
   set_lock(attributes, lock);
   attributes.set_is_versioned(true);
+  version->set_lock_time(draft_.time().value);
   draft_.put(*version);
   return version;
 }

@@ -17,7 +17,8 @@ Task<std::size_t> ClientStream::read(MutableByteSpan into) {
   is_unread_ = false;
   GODWIT_CO_TRY(const std::size_t count, co_await source().read(into));
   // The copy may have the key's name, which the install of the repeated put needs.
-  if (staged_ && (unread_ -= count) == 0) staged_.reset();
+  if (staged_) unread_ -= count;
+  if (unread_ == 0) staged_.reset();
   co_return count;
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "log/local/replica.h"
+#include "replica/format/operation.h"
 
 namespace godwit::log {
 

@@ -48,6 +48,27 @@ bool is_part_of_completion(const std::string& key, const replica::Operation& ope
   return upload && !upload->etag.empty();
 }
 
+/// Calls Leader::wait_until_installed, and continues after a failover that has kept the write.
+Task<void> await_install(const Context& context, ReplicaSet& stores, Leader& leader,
+                         const std::string& key, std::uint64_t index, Mode mode) {
+  Result<void> installed = co_await leader.wait_until_installed(context, key, index, mode);
+  if (installed) co_return installed;
+  if (&leader == stores.current_leader() || !context.check()) {
+    // The cause must not look like a condition that the write has failed to meet.
+    co_return fail(Error(context.check() ? Code::unavailable : installed.error().code(),
+                         "the write is committed, but its plain object is not ready: " +
+                             installed.error().message())
+                       .with(Outcome::applied));
+  }
+  const std::shared_ptr<Leader> next = (co_await stores.leader(context)).value_or(nullptr);
+  if (!next || !co_await next->wait_for_first_commit(context) || !next->has_committed() ||
+      is_stronger(stores.policy().mode, mode) ||
+      next->record().last_unproven() > leader.last_visible().epoch.number)
+    co_return fail(Error(Code::unavailable, "the primary has failed, and the write may be lost")
+                       .with(Outcome::unknown));
+  co_return co_await await_install(context, stores, *next, key, next->last_visible().index, mode);
+}
+
 }  // namespace
 
 PrimaryGroup::PrimaryGroup(World& world, GroupOptions options, FailureLog& failures, Events& events)
@@ -213,9 +234,11 @@ Task<Receipt> PrimaryGroup::write(const Context& context, Leader& leader, const 
   const Mode mode = options.mode.value_or(stores_->policy().mode);
   const Result<std::uint64_t> index = co_await leader.write(context, decision, bodies, mode);
   // If the copy is unreadable, the client has to repeat the put.
-  if (!bodies.empty() && &leader != stores_->current_leader())
-    std::ignore =
-        co_await stream.restart(context, *leader.primary().replica(), std::move(bodies.back()));
+  if (!bodies.empty() && &leader != stores_->current_leader()) {
+    failures_.report(
+        {"repeat a put after a move", leader.primary().name()},
+        co_await stream.restart(context, *leader.primary().replica(), std::move(bodies.back())));
+  }
   if (!index && index.error().outcome() != Outcome::applied) co_return fail(index.error());
   if (Result<void> confirmed = co_await stores_->confirm(context, leader); !confirmed)
     co_return fail(std::move(confirmed).error().with(Outcome::unknown));
@@ -227,17 +250,8 @@ Task<Receipt> PrimaryGroup::write(const Context& context, Leader& leader, const 
   }
   if (options.receipt != nullptr) *options.receipt = receipt;
   GODWIT_CO_CHECK(index);
-  if (options_.waits_for_installs && catalog::kind_of(key).is_user_data) {
-    auto installed = co_await leader.wait_until_installed(context, key, *index, mode);
-    // The cause must not look like a condition that the write has failed to meet.
-    if (!installed) {
-      const bool is_own_limit = !context.check();
-      co_return fail(Error(is_own_limit ? installed.error().code() : Code::unavailable,
-                           "the write is committed, but its plain object is not ready: " +
-                               installed.error().message())
-                         .with(Outcome::applied));
-    }
-  }
+  if (options_.waits_for_installs && catalog::kind_of(key).is_user_data)
+    GODWIT_CO_CHECK(co_await await_install(context, *stores_, leader, key, *index, mode));
   co_return receipt;
 }
 
@@ -464,13 +478,16 @@ asio::awaitable<void> PrimaryGroup::scrub_when_due() {
 Task<void> PrimaryGroup::scrub_now(Member& member) {
   const RepairReport report = co_await scrub(background_, *stores_, member);
   if (report.error) co_return fail(*report.error);
+  if (const Error* const fault = member.fault()) co_return fail(*fault);
   format::Notes change;
   format::Scrub& done = *change.mutable_last_scrub();
   done.set_finished(world_.wall_now().time_since_epoch().count());
-  done.set_objects(report.found.total);
+  done.set_objects(report.found.total - report.found.unreadable);
   done.set_bytes(report.found.bytes_read);
   GODWIT_CO_CHECK(member.replica()->journal().note(change));
-  co_return Result<void>();
+  if (report.found.unreadable == 0) co_return Result<void>();
+  co_return fail(
+      Error(Code::unavailable, fmt::format("{} objects were unreadable", report.found.unreadable)));
 }
 
 Task<void> PrimaryGroup::count_review_items() {

@@ -1,6 +1,7 @@
 #include "log/group/verifier.h"
 
 #include "log/group/scanner.h"
+#include "log/local/resuming_body.h"
 #include "transfer/block_checksums.h"
 #include "transfer/bodies.h"
 #include "world/for_each.h"
@@ -130,7 +131,7 @@ class Verifier {
   Task<Verdict> judge_bytes(Member& member, const Row& row) {
     const Result<std::string> own = co_await read(member, row.body());
     if (!own && own.error().code() == Code::not_found) co_return Verdict::missing;
-    if (!own && own.error().code() == Code::corrupted) co_return Verdict::damaged;
+    if (!own && is_damage(own.error())) co_return Verdict::damaged;
     if (!own) co_return fail(own.error());
     if (!row.body().block_checksums().empty() || row.body().size() == 0) co_return Verdict::same;
     if (&member == &primary_) co_return Verdict::unproven;

@@ -145,7 +145,7 @@ bool holds(const ObjectInfo& object, const format::Location& body) {
   if (object.size != body.size()) return false;
   // Another program can change the bytes and keep the metadata.
   const bool has_etag = object.etag == body.store_etag();
-  return body_id_of(object) == body.id() ? has_etag || !body.has_name()
+  return body_id_of(object) == body.id() ? has_etag || !(body.has_name() || body.is_edited())
                                          : has_etag && body.is_adopted();
 }
 

@@ -20,6 +20,15 @@ Bytes size_of(const format::Layer& layer) {
   return std::reduce(layer.part_sizes().begin(), layer.part_sizes().end());
 }
 
+/// A process may end before its first renewal, so the age of the inherited log counts too.
+Duration time_until_renewal(World& world, const Tail& tail) {
+  constexpr Duration kMaxAge = std::chrono::days(7);
+  if (tail.is_fallback) return {};
+  if (tail.checkpoint.renewed() == 0) return kRenewalInterval;  // The log is being rewritten.
+  const WallTime due = WallTime(Duration(tail.checkpoint.renewed())) + kMaxAge;
+  return std::clamp<Duration>(due - world.wall_now(), {}, kRenewalInterval);
+}
+
 }  // namespace
 
 Checkpointer::Checkpointer(World& world, Parts parts, const OpenedLog& log,
@@ -29,7 +38,8 @@ Checkpointer::Checkpointer(World& world, Parts parts, const OpenedLog& log,
       interval_(
           interval.value_or(parts.objects.has_files() ? kSegmentsInFiles : kSegmentsInObjects)),
       newest_(log.tail.checkpoint),
-      next_renewal_(world.mono_now() + (log.tail.is_fallback ? Duration() : kRenewalInterval)),
+      renewed_(newest_.renewed()),
+      next_renewal_(world.mono_now() + time_until_renewal(world, log.tail)),
       writer_(world) {
   if (log.origin == CatalogOrigin::loaded) changes_[from_message(newest_.place())];
   for (const format::Segment& segment : log.tail.segments) {
@@ -82,13 +92,16 @@ Task<void> Checkpointer::write_if_due(const Context& context, Bytes limit) {
 
 Task<void> Checkpointer::renew(const Context& context) {
   GODWIT_CO_TRY(const KeyLocks::Held turn, co_await writer_.acquire(context, {}));
+  const WallTime begun = world_.wall_now();
   GODWIT_CO_CHECK(co_await write_full(context));  // This one becomes the fallback.
+  renewed_ = Duration(begun.time_since_epoch()).count();
   co_return co_await write_full(context);
 }
 
 Task<void> Checkpointer::rewrite_log(const Context& context) {
   GODWIT_CO_TRY(const KeyLocks::Held turn, co_await writer_.acquire(context, {}));
   changes_.clear();
+  renewed_ = Duration(world_.wall_now().time_since_epoch()).count();
   co_return co_await write_full(context, Remains::kept);
 }
 
@@ -165,6 +178,7 @@ Task<Checkpointer::Attempt> Checkpointer::begin(const Context& context) {
   Attempt attempt{.covered = parts_.journal.growth()};
   format::Manifest& manifest = attempt.manifest;
   manifest.set_log_size(growth().bytes);
+  manifest.set_renewed(renewed_);
   parts_.journal.describe(manifest);
   manifest.set_first_unlisted_spare(parts_.bodies.first_unrecorded());
   Place first = from_message(manifest.replay_from());

@@ -86,6 +86,7 @@ class Checkpointer {
   Journal::Growth inherited_;  ///< by earlier processes since their last checkpoint
   Journal::Growth covered_;    ///< by this process's checkpoints
   bool has_lost_objects_ = false;
+  std::int64_t renewed_;  ///< see format::Manifest
   MonoTime next_renewal_;
   /// Only a checkpoint deletes old parts, so a failed deletion makes one due in a quiet log.
   MonoTime next_retry_ = MonoTime::max();

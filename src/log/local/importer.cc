@@ -157,7 +157,8 @@ Task<ExternalChange> Importer::review(const Context& context, const Finding& fin
     const bool is_stray = (!finding.row || finding.has_spare || parts_.others != nullptr) &&
                           !options_.has_other_writers && finding.key <= cursor_ &&
                           is_body_id_of(body_id_of(*finding.object), options_.group, finding.key);
-    is_archived = finding.is_uninstalled || is_stray;
+    const bool is_unadopted = !finding.row && finding.key > cursor_;
+    is_archived = (finding.is_uninstalled && !is_unadopted) || is_stray;
   }
   bool is_outdated = false;
   GODWIT_CO_CHECK(co_await write(context, [&](Draft& draft) -> Result<void> {

@@ -66,11 +66,15 @@ class Installer::Pass {
       const InstallStep step = next_install_step(facts);
       const bool ends =
           step == InstallStep::done || step == InstallStep::settle ||
-          (step == InstallStep::release &&
-           installer_.damage_.remaining.contains(current()->id())) ||
           (facts.is_refused && (step == InstallStep::fetch || step == InstallStep::look));
       if (ends) co_return co_await finish(facts);
-      GODWIT_CO_CHECK(co_await execute_or_refuse(step));
+      Result<void> executed = co_await execute_or_refuse(step);
+      if (executed) continue;
+      if (executed.error().code() == Code::no_space) {  // The step may need just that room.
+        release_obsolete();
+        GODWIT_CO_CHECK(co_await save());
+      }
+      co_return fail(std::move(executed).error());
     }
   }
 
@@ -170,6 +174,8 @@ class Installer::Pass {
             .occupant = classify(occupant()),
             .is_settled = is_settled(),
             .is_refused = installer_.refused_.contains(key_),
+            .is_damaged =
+                current() != nullptr && installer_.damage_.remaining.contains(current()->id()),
             .of_current = spare_of(current()),
             .of_occupant = reliable_spare_of(occupant())};
   }
@@ -254,10 +260,11 @@ class Installer::Pass {
   Task<bool> has_bytes_of(const Location& body) {
     if (body.size() != stranger_->size) co_return false;
     GODWIT_CO_TRY(auto content, co_await parts_.catalog.content_of(context_, body));
-    if (content && content->block_checksums().empty() && body.is_missing())
+    const bool has_id = body_id_of(*stranger_) == body.id();
+    if (!content) co_return has_id;
+    if (content->block_checksums().empty() && (body.is_missing() || has_id))
       GODWIT_CO_CHECK(co_await take_checksums_from_others(*content));
-    if (!content || (content->block_checksums().empty() && body.size() > 0))
-      co_return body_id_of(*stranger_) == body.id();
+    if (content->block_checksums().empty() && body.size() > 0) co_return false;
     Location equal = body;
     equal.clear_spare();
     equal.set_is_adopted(true);
@@ -267,10 +274,24 @@ class Installer::Pass {
     co_return co_await is_intact(*object.body);
   }
 
+  /// An edit of a file keeps the ID, and a replayed location has no ETag that would reveal the
+  /// edit.
+  Task<bool> is_edit_of_current() {
+    const Location* const body = current();
+    if (!parts_.store.capabilities().no_late_writes || body == nullptr || body->has_name() ||
+        body_id_of(*stranger_) != body->id() || state_.row->body().block_checksums().empty() ||
+        stranger_->etag == state_.row->attributes().etag())
+      co_return false;
+    GODWIT_CO_TRY(const bool is_equal, co_await has_bytes_of(*body));
+    co_return !is_equal;
+  }
+
   /// Returns the body that `stranger_` holds, or null. Unless the key is in doubt, only another
   /// program can have put an older body there, which therefore counts as that program's write.
   Task<Location*> identify() {
     const std::string id = body_id_of(*stranger_);
+    GODWIT_CO_TRY(const bool is_edited, co_await is_edit_of_current());
+    if (is_edited) co_return nullptr;
     const auto is_candidate = [this](const Location& body) {
       return !is_settled() || body.has_name() || body.role() == Location::CURRENT ||
              body.is_missing();
@@ -313,6 +334,7 @@ class Installer::Pass {
     const bool is_in_doubt = doubt != installer_.doubts_.end();
     const MonoTime begun = context_.world().mono_now();
     GODWIT_CO_TRY(stranger_, co_await head_if_exists(context_, parts_.store, key_));
+    const std::string id = stranger_ ? body_id_of(*stranger_) : "";
     const Location* named = nullptr;
     if (stranger_) {
       GODWIT_CO_TRY(named, co_await identify());
@@ -321,6 +343,8 @@ class Installer::Pass {
     for (Location& body : state_.bodies) {
       const std::string before = body.SerializeAsString();
       body.set_has_name(&body == named);
+      body.set_is_edited(id == body.id() && !body.has_name() &&
+                         (named == nullptr || body.is_edited()));
       if (body.has_name()) body.set_store_etag(std::exchange(stranger_, {})->etag);
       if (is_in_doubt && body.role() != Location::OBSOLETE && spare_of(&body) != Spare::none) {
         GODWIT_CO_TRY(const bool exists, co_await parts_.bodies.has_spare(context_, body));
@@ -350,7 +374,15 @@ class Installer::Pass {
                                 (!state_.row || has_spare);
     const bool is_missing = current() != nullptr && current()->is_missing();
     const Finding finding{key_, stranger_, state_.row, is_uninstalled, has_spare, is_missing};
-    GODWIT_CO_TRY(const ExternalChange change, co_await parts_.review(context_, finding));
+    // The review may wait for an entry that needs a pause, so the pass gives up its turn meanwhile.
+    ++installer_.waiting_;
+    if (installer_.is_paused_) installer_.changed_.notify_all();
+    Result<ExternalChange> change = co_await parts_.review(context_, finding);
+    const Result<void> resumed = co_await installer_.changed_.wait_until(
+        context_, [this] { return !installer_.is_paused_; });
+    --installer_.waiting_;
+    GODWIT_CO_CHECK(change);
+    GODWIT_CO_CHECK(resumed);
     GODWIT_CO_CHECK(co_await read_state());
     co_return change;
   }
@@ -512,6 +544,7 @@ class Installer::Pass {
                   co_await installer_.change_name(context_, key_, request));
     for (Location& body : state_.bodies) {
       body.set_has_name(body.role() == Location::CURRENT);
+      body.clear_is_edited();
       if (body.has_name()) body.set_store_etag(replaced.etag);
     }
     co_return Result<void>();
@@ -522,6 +555,22 @@ class Installer::Pass {
     body.clear_spare();
   }
 
+  /// Releases and returns the obsolete bodies that are no part of another body's spare.
+  std::vector<Location> release_obsolete() {
+    std::set<std::string> needed_parts;
+    for (const Location& body : state_.bodies) {
+      if (body.role() == Location::OBSOLETE) continue;
+      for (const format::Body& part : body.spare_parts().parts()) needed_parts.insert(part.id());
+    }
+    std::vector<Location> obsolete;
+    for (Location& body : state_.bodies) {
+      if (body.role() != Location::OBSOLETE || needed_parts.contains(body.id())) continue;
+      release(body);
+      obsolete.push_back(body);
+    }
+    return obsolete;
+  }
+
   Task<void> release_current() {
     release(*current());
     co_return Result<void>();
@@ -529,7 +578,6 @@ class Installer::Pass {
 
   /// Tidies the other bodies, records the result, and returns the time of the next pass.
   Task<MonoTime> finish(const NameFacts& facts) {
-    std::set<std::string> needed_parts;
     for (Location& body : state_.bodies) {
       if (body.role() == Location::OBSOLETE) continue;
       const bool is_kept = body.role() == Location::KEPT && !pinned_.contains(body.id());
@@ -543,14 +591,9 @@ class Installer::Pass {
       const bool stays_in_spare = is_kept || facts.is_refused;
       if (stays_in_spare && (body.has_spare_segment() || body.has_spare_parts()))
         GODWIT_CO_CHECK(co_await extract(body));
-      for (const format::Body& part : body.spare_parts().parts()) needed_parts.insert(part.id());
     }
-    std::vector<Location> forgotten;
-    for (Location& body : state_.bodies) {
-      if (body.role() != Location::OBSOLETE || needed_parts.contains(body.id())) continue;
-      release(body);
-      if (may_forget(facts)) forgotten.push_back(body);
-    }
+    std::vector<Location> forgotten = release_obsolete();
+    if (!may_forget(facts)) forgotten.clear();
     if (!state_.bodies.empty()) GODWIT_CO_CHECK(co_await save(forgotten));
     const auto refusal = installer_.refused_.find(key_);
     if (refusal == installer_.refused_.end())

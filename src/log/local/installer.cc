@@ -84,6 +84,7 @@ asio::awaitable<void> Installer::install(Context context, std::string key) {
   --waiting_;
   Work& work = work_.at(key);
   const std::uint64_t change = work.changed;
+  const MonoTime begun = world_.mono_now();
   const Result<MonoTime> next = name ? co_await run_pass(context, key, change) : fail(name.error());
   parts_.failures.record({"install objects", parts_.store.identity().url}, next);
   if (next || next.error().code() == Code::no_space) is_store_full_ = !next;
@@ -96,7 +97,10 @@ asio::awaitable<void> Installer::install(Context context, std::string key) {
     ++work.failures;
     // The catalog may have missed the effect of a request.
     doubt(key);
-    set_due(key, work, world_.mono_now() + kRetryPause);
+    // A copy that does not fit fills the store, so the other writes get most of the time.
+    const Duration spent =
+        next.error().code() == Code::no_space ? world_.mono_now() - begun : Duration();
+    set_due(key, work, world_.mono_now() + std::max(kRetryPause, 10 * spent));
   } else if (work.changed != change) {
     refused_.erase(key);  // Any refusal concerns the previous state.
     set_due(key, work, next_burst(world_));

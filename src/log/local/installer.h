@@ -169,7 +169,8 @@ class Installer {
     bool has_store_answered = false;  ///< after the last of those failures
     std::optional<WallTime> refused_since;
     bool is_awaited = false;
-    bool awaits_review = false;      ///< The last pass has ended for lack of the primary's verdict.
+    /// The last pass has ended because the group has not committed a review, which no close awaits.
+    bool awaits_review = false;
     std::set<std::string> suspects;  ///< the IDs of further bodies to examine
     std::set<std::string> damaged;   ///< those of them that await their repair
     /// A body that may have the key's name, although the catalog does not know that yet.
@@ -219,7 +220,7 @@ class Installer {
   std::uint64_t unsure_requests_ = 0;  ///< failed with an unknown outcome
   std::uint64_t flushed_ = 0;          ///< their number at the last Store::flush
   std::size_t active_ = 0;
-  std::size_t waiting_ = 0;      ///< the active passes without their turn
+  std::size_t waiting_ = 0;      ///< the active passes and inspections without their turn
   std::size_t inspections_ = 0;  ///< that have their names
   bool is_paused_ = false;
   bool has_stopped_ = false;

@@ -30,19 +30,14 @@ Result<std::vector<std::string>> earlier_spares(const CatalogRows& rows,
   return spares;
 }
 
-/// Returns the keys that `pieces` change only in order to describe this store's objects.
-std::set<std::string> only_imported_keys(std::span<const Committed* const> pieces) {
+/// Returns the keys whose current versions `pieces` change, other than to describe this store.
+std::set<std::string> written_keys(std::span<const Committed* const> pieces) {
   std::set<std::string> keys;
-  const auto is_import = [](const Committed* piece) {
-    return piece->entry.kind() == format::Entry::IMPORT && !piece->entry.is_received();
-  };
   for (const Committed* const piece : pieces) {
-    if (!is_import(piece)) continue;
-    for (const format::Row& row : piece->entry.rows()) keys.insert(row.key());
-  }
-  for (const Committed* const piece : pieces) {
-    if (keys.empty() || is_import(piece)) continue;
-    for (const format::Row& row : piece->entry.rows()) keys.erase(row.key());
+    if (piece->entry.kind() == format::Entry::IMPORT && !piece->entry.is_received()) continue;
+    for (const format::Row& row : piece->entry.rows()) {
+      if (row.table() == format::OBJECT) keys.insert(row.key());
+    }
   }
   return keys;
 }
@@ -361,13 +356,16 @@ Task<void> Journal::apply(const Context& context, std::size_t steps) {
   std::vector<const Committed*> passed;
   auto next = entries.begin();
   for (const Pending& pending : pending_) {
-    if (pending.mark != Mark::applied && (next == entries.end() || *next++ != &pending)) break;
+    if (pending.mark != Mark::applied) {
+      if (next == entries.end() || *next != &pending) break;
+      ++next;
+    }
     for (const Committed& piece : pending.pieces) passed.push_back(&piece);
   }
   const bool is_inherited = entries.front()->is_inherited;
   GODWIT_CO_TRY(const auto keys, co_await parts_.catalog.apply(context, pieces, passed));
   for (std::string& spare : replaced) parts_.installer.discard(std::move(spare));
-  const std::set<std::string> imported = only_imported_keys(pieces);
+  const std::set<std::string> written = written_keys(pieces);
   for (Pending* const entry : entries) {
     for (const Committed& piece : entry->pieces) finish(piece);
     retire(*entry);
@@ -382,7 +380,7 @@ Task<void> Journal::apply(const Context& context, std::size_t steps) {
     if (pending_.empty() || pending_.front().place != place) ++growth_.segments;
   }
   for (const std::string& key : keys) {
-    imported.contains(key) ? parts_.installer.revisit(key) : parts_.installer.schedule(key);
+    written.contains(key) ? parts_.installer.schedule(key) : parts_.installer.revisit(key);
     if (is_inherited) parts_.installer.doubt(key);
   }
   parts_.on_applied();

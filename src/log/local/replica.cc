@@ -347,7 +347,7 @@ Task<Replica::Object> Replica::get(const Context& context, RowFinder find,
     }
     Result<GetResult> own = no_such_object();
     if (may_have(body)) own = co_await bodies_->open(context, row.body(), body, range);
-    if (!own && own.error().code() == Code::corrupted) installer_->repair(body);
+    if (!own && is_damage(own.error())) installer_->repair(body);
     if (own && is_verified_before_release(row.body())) {
       const ByteRange whole{0, body.size()};
       own->body = std::make_unique<ResumingBody>(
@@ -420,7 +420,7 @@ Task<GetResult> Replica::open_body(const Context& context, const format::Body& b
       installer_->repair(damaged);
       co_return fail(std::move(damage));
     };
-    if (!object && object.error().code() == Code::corrupted) installer_->repair(*location);
+    if (!object && is_damage(object.error())) installer_->repair(*location);
     if (object) {
       object->body = std::make_unique<ResumingBody>(
           std::move(object->body), ByteRange{0, std::numeric_limits<Bytes>::max()}, repair);

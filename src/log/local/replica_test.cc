@@ -171,7 +171,8 @@ class Machine {
     return found;
   }
 
-  void overwrite(const std::string& key, const std::string& content, Metadata metadata = {}) {
+  void overwrite(const std::string& key, const std::string& content,
+                 const Metadata& metadata = {}) {
     ViewBody bytes(as_bytes(content));
     finish(store->put(context, key, {&bytes, content.size()}, {.metadata = metadata})).value();
   }
@@ -270,6 +271,56 @@ TEST_F(ReplicaTest, a_changed_object_is_imported_although_it_keeps_its_id) {
   write(node, "k", Verb::put, kLarge + "a");
   overwrite("k", kLarge + "b", finish(store->head(context, "k"))->metadata);
   EXPECT_EQ(finish(node.read({.key = "k"})), kLarge + "b");
+}
+
+TEST_F(ReplicaTest, an_edit_of_a_file_is_imported_although_the_catalog_is_lost) {
+  options.installer.has_other_writers = true;
+  options.segments_per_checkpoint = 100;
+  Node& first = start();
+  write(first, "k", Verb::put, kLarge + "a");
+  ASSERT_TRUE(finish(close(first)));
+  overwrite("k", kLarge + "b", finish(store->head(context, "k"))->metadata);
+  ++disk;
+  Node& second = add_node();
+  second.store.claims.no_late_writes = true;
+  finish(start(second)).value();
+  ASSERT_TRUE(finish(context.sleep(5s)));
+  EXPECT_EQ(finish(second.read({.key = "k"})), kLarge + "b");
+}
+
+TEST_F(ReplicaTest, a_part_of_an_upload_does_not_displace_an_unknown_object) {
+  std::ignore = finish(kill(start()));
+  overwrite("k", "theirs");
+  Node& node = start();
+  ASSERT_TRUE(finish(node.replica->write(context, [](Draft& draft) -> Result<void> {
+    format::Row part;
+    part.set_table(format::PART);
+    part.set_key(".godwit/parts/1");
+    part.set_owner("k");
+    part.mutable_body()->set_id("id");
+    draft.put(std::move(part));
+    return {};
+  })));
+  ASSERT_TRUE(finish(context.sleep(5min)));
+  EXPECT_THAT(objects(), ElementsAre(Pair("k", "theirs")));
+}
+
+TEST_F(ReplicaTest, an_install_that_does_not_fit_keeps_no_replaced_spare) {
+  Node& node = start();
+  write(node, "k", Verb::put, "first");
+  node.store.conditions.full_key = "k";
+  for (const char* const version : {"second", "third"})
+    ASSERT_TRUE(finish(node.write("k", Verb::put, kLarge + version)));
+  ASSERT_TRUE(finish(context.sleep(5min)));
+  EXPECT_THAT(objects(kSpareKeys), ElementsAre(Pair(testing::_, kLarge + "third")));
+}
+
+TEST_F(ReplicaTest, short_processes_renew_an_old_log) {
+  ASSERT_TRUE(finish(close(start())));
+  const Objects old = objects(kCheckpointKeys);
+  ASSERT_TRUE(finish(context.sleep(std::chrono::days(8))));
+  ASSERT_TRUE(finish(close(start())));
+  for (const auto& [name, bytes] : objects(kCheckpointKeys)) EXPECT_FALSE(old.contains(name));
 }
 
 TEST_F(ReplicaTest, a_lost_body_is_an_error) {
@@ -578,9 +629,7 @@ TEST_F(ReplicaTest, a_slow_upload_under_its_name_delays_no_other_install) {
 class Workload {
  public:
   explicit Workload(std::uint64_t seed) : machine_(seed) {
-    machine_.options.installer.has_other_writers = below(3) == 0;
-    has_copies_ = below(4) != 0;
-    has_conditions_ = below(2) == 0;
+    machine_.options.installer.has_other_writers = has_other_writers_;
   }
 
   std::size_t run() {
@@ -694,8 +743,9 @@ class Workload {
   static constexpr std::array<Duration, 6> kPauses{0ms, 0ms, 5ms, 50ms, 2s, 40s};
 
   Machine machine_;
-  bool has_copies_ = false;
-  bool has_conditions_ = false;
+  const bool has_other_writers_ = below(3) == 0;
+  const bool has_copies_ = below(4) != 0;
+  const bool has_conditions_ = below(2) == 0;
   std::map<std::string, std::vector<Versions>> possible_{
       {"k1", {{""}}}, {"k2", {{""}}}, {"k3", {{""}}}};
   std::set<std::string> seen_;  ///< the contents that a read has returned

@@ -12,6 +12,12 @@ namespace godwit::log {
          body.size() <= transfer::BlockChecksums::kMaxBlocks * kMiB;
 }
 
+/// Returns true if a read has met wrong bytes, or a bad sector.
+[[nodiscard]] inline bool is_damage(const Error& error) {
+  return error.code() == Code::corrupted ||
+         (error.code() == Code::unavailable && error.retry() == Retry::never);
+}
+
 /// Continues from another source, once, when the first one turns out to be damaged.
 class ResumingBody final : public Body {
  public:
@@ -22,7 +28,7 @@ class ResumingBody final : public Body {
 
   Task<std::size_t> read(MutableByteSpan into) override {
     Result<std::size_t> count = co_await source_->read(into);
-    if (!count && count.error().code() == Code::corrupted && resume_ && rest_.size > 0) {
+    if (!count && is_damage(count.error()) && resume_ && rest_.size > 0) {
       const Resume resume = std::exchange(resume_, nullptr);
       GODWIT_CO_TRY(GetResult other, co_await resume(rest_, std::move(count).error()));
       source_ = std::move(other.body);

@@ -150,7 +150,7 @@ void Sequencer::decide(const CatalogRows& stored, std::span<Write* const>& write
     if (stored.has_missed()) return;
     if (decided && draft.entry.ByteSizeLong() > kMaxEntrySize)
       decided = fail(Code::limit_exceeded, "the write changes too many rows");
-    if (!decided) write.entry = fail(std::move(decided).error());
+    if (!decided) write.entry = fail(decided.error());
     if (!decided || draft.entry.rows().empty()) continue;
     ++last.index;
     for (const format::Row& row : draft.entry.rows())

@@ -114,13 +114,23 @@ Task<void> NodeSet::Moves::take_up() {
   const Candidate& own = *std::ranges::find(stores, from_.primary, &Candidate::name);
   if (!own.is_reached) co_return Result<void>();
   from_ = set_.state();
-  const Appointment appointment = set_.roles_.appointment();
+  Appointment appointment = set_.roles_.appointment();
+  // An earlier attempt has recorded its epoch, and may have ended before the first entry.
+  if (!appointment.has_moved &&
+      set_.replica().journal().notes().prepared_epoch() >= appointment.last_epoch)
+    appointment.last_epoch = std::min(appointment.last_epoch, own.received.epoch.number);
+  for (const RemoteNode& other : set_.others_) {
+    if (other.is_available() && !other.options().is_read_replica &&
+        std::ranges::count(stores, other.name(), &Candidate::name) == 0)
+      ++appointment.newcomers;
+  }
   const Result<Succession> plan = plan_appointed(set_.policy(), stores, appointment);
   const auto is_behind = [&own](const Candidate& other) { return other.complete <= own.complete; };
   const bool has_commits = !appointment.has_moved && own.has_log() &&
                            own.received.epoch.number == appointment.last_epoch &&
                            std::ranges::all_of(stores, is_behind);
-  set_.duty_ = !plan && has_commits ? Duty::reading : Duty::preparing;
+  const bool must_wait = !plan || set_.lease_.coordinator_error();
+  set_.duty_ = must_wait && has_commits ? Duty::reading : Duty::preparing;
   const bool is_early = set_.world_.mono_now() < set_.served_ + kStartPatience;
   if (is_early && !appointment.has_moved && (!plan || !plan->is_proven)) co_return Result<void>();
   GODWIT_CO_CHECK(plan);
@@ -160,8 +170,17 @@ Task<void> NodeSet::Moves::begin(const Succession& plan) {
     set_named(state, named);
     return {};
   };
+  if (!from_.inherits_commits &&
+      set_.replica().journal().notes().prepared_epoch() != epoch.number) {
+    format::Notes change;
+    change.set_prepared_epoch(epoch.number);
+    GODWIT_CO_TRY(const Place place, set_.replica().journal().note(change));
+    const Context brief = context().with_timeout(set_.local().options().check_timeout);
+    GODWIT_CO_CHECK(co_await set_.replica().run().wait(brief, place));
+  }
   const Context limited = context().with_timeout(set_.lease_.patience());
   GODWIT_CO_CHECK(co_await set_.roles_.change(limited, record));
+  set_.duty_ = Duty::preparing;
 
   // Any later change of this epoch also records that the epoch has its first entry.
   const auto amend = [&set = set_, epoch, term = from_.epoch](

@@ -110,7 +110,9 @@ Task<void> NodeSet::set_seat(const Context& context, const std::string& store, b
   const Roles::Edit edit = [&](GroupState& state) -> Result<void> {
     if (state.log_epoch != epoch || state.epoch != duty_epoch_) return fail(primary_has_moved());
     set_seat_in(state, store, has_seat);
-    if (!has_seat && state.wanted == store) state.wanted.clear();
+    if (has_seat || has_name(config_.stores, store)) return {};
+    std::erase_if(state.members, [&store](const MemberState& each) { return each.name == store; });
+    if (state.wanted == store) state.wanted.clear();
     return {};
   };
   const Context limited = context.with_timeout(lease_.patience());
@@ -143,11 +145,11 @@ void NodeSet::on_message(RemoteNode& node, bool is_heartbeat) {
 
 void NodeSet::on_state(const GroupState& before) {
   local().set_paused(state().member(local().name()).is_paused && !has_primary());
-  const auto log_change = [&](const std::string& store) {
-    if (before.log_epoch > 0 && has_seat_in(before, store) != has_seat_in(state(), store))
-      log_seat(failures_, store, has_seat_in(state(), store));
-  };
-  for (const Peer* const store : peers()) log_change(store->name());
+  for (const Peer* const store : peers()) {
+    const bool has_seat = has_seat_in(state(), store->name());
+    if (before.log_epoch > 0 && has_seat_in(before, store->name()) != has_seat)
+      log_seat(failures_, *store, has_seat);
+  }
   update_nodes();
   for (RemoteNode& other : others_) other.hurry();
   lease_.wake();

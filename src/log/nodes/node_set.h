@@ -7,7 +7,7 @@
 namespace godwit::log {
 
 /// The other nodes of a group. All references must outlive the set.
-struct Cluster {
+struct Cluster {  // NOLINT(*-member-init): an aggregate of references has no default constructor.
   /// The part that a reload can change.
   struct Config {
     std::vector<NodeAddress> others;

@@ -36,7 +36,7 @@ bool has_seat_in(const GroupState& state, const std::string& store) {
 
 void set_seat_in(GroupState& state, const std::string& store, bool has_seat) {
   if (!has_seat) {
-    std::erase_if(state.members, [&store](const MemberState& each) { return each.name == store; });
+    state.edit(store).standing = Standing::joining;
   } else if (state.member(store).standing == Standing::joining) {
     state.edit(store).standing = Standing::behind;
   }

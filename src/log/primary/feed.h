@@ -71,6 +71,10 @@ class Feed {
   [[nodiscard]] bool has(std::uint64_t index, const std::string& bucket) const;
   /// Returns the number of entries that the target lacks. Before a jump, this is a lower bound.
   [[nodiscard]] std::uint64_t backlog() const;
+  /// Returns false if the target has not reported its position, and cannot do so now.
+  [[nodiscard]] bool is_backlog_known() const {
+    return complete_index_ > 0 || state_.complete != Position() || target().is_available();
+  }
   /// Returns the age of the oldest entry that the target lacks, to a tenth of a second.
   [[nodiscard]] Duration lag() const;
   /// Returns true if the target follows, has caught up, and has not stalled since.

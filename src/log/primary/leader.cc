@@ -22,6 +22,17 @@ void weaken(format::Entry& entry, std::size_t targets, bool has_large_body) {
   }
 }
 
+/// Sends the primary's copy of a body to the target of `feed`. Errors: as for Feed::stage.
+Task<std::shared_ptr<void>> pass_on(const Context& context, Replica& primary,
+                                    const StagedBody& body, const Destination& to, Feed& feed,
+                                    std::function<bool()> is_futile) {
+  context.world().mark("a body goes to a second target");
+  GODWIT_CO_TRY(const GetResult copy, co_await primary.stager().open(context, body));
+  const transfer::Incoming incoming{copy.body.get(), body.body.size(), /*s3_etag=*/true};
+  GODWIT_CO_TRY(transfer::PrefetchedBody bytes, co_await transfer::prefetch_body(incoming));
+  co_return co_await feed.stage(context, to, bytes, std::move(is_futile));
+}
+
 }  // namespace
 
 Leader::Leader(World& world, Parts parts, const Policy& policy, format::EpochRecord record)
@@ -120,6 +131,7 @@ void Leader::ship(const format::Entry& entry, std::span<StagedBody> bodies) {
     settings_[entry.position().index()] = world_.mono_now();
   progress_.last_shipped = world_.mono_now();
   for (Feed& feed : feeds_) feed.ship(entry, bodies);
+  for (StagedBody& body : bodies) body.copies.clear();  // Their targets have left.
   changed_.notify_all();
 }
 
@@ -229,6 +241,7 @@ Task<StagedBody> Leader::stage(const Context& context, const std::string& key,
   GODWIT_CO_CHECK(co_await wait_for_targets(context, mode));
   const Destination to{key, metadata, replica().new_id(key), is_current};
   const Need need = voters_.need_of(mode);
+  // The next leader stages a buffered body again, but can read a stream only from this copy.
   const CancelScope working(context, (bytes.is_whole ? stop_ : uploads_).token());
   const bool is_alone = need.count == 0 || replica().stager().stays_inline(key, bytes);
   Result<StagedBody> staged =
@@ -274,20 +287,34 @@ Task<StagedBody> Leader::stage_at_once(const Context& context, const Destination
   changed_.notify_all();  // `supervise` watches the targets meanwhile.
   co_await writers.join();
 
-  for (Copy& copy : std::span(copies).subspan(1)) {
-    if (copy.result && result) result->copies[copy.feed->target().name()] = *copy.result;
-    if (copy.result || !result || stop_.token().cancelled()) continue;
-    if (context.check()) copy.feed->distrust();
-    // Any other target gets the body from its feed.
-    if (!policy_.degrades && count_feeds(need.feeds, &Feed::is_in_sync) < need.count) {
-      const Error& cause = copy.result.error();
-      result = fail(Error(Code::unavailable, "a target has not taken the data")
-                        .caused_by(cause)
-                        .at(cause.where()));
+  if (!result) co_return fail(std::move(result).error().with(Outcome::not_applied));
+
+  Error lack(Code::unavailable, "a target has not taken the data");
+  const auto count = [&](const Copy& copy) {
+    if (copy.result) {
+      result->copies[copy.feed->target().name()] = *copy.result;
+      return;
     }
+    if (context.check() && !stop_.token().cancelled()) copy.feed->distrust();
+    lack = Error(lack.code(), lack.message())
+               .caused_by(copy.result.error())
+               .at(copy.result.error().where());
+  };
+  // The log would stall behind an entry whose body too few targets can take. With `degrade`, such
+  // targets are dropped instead.
+  const auto suffices = [&] {
+    return result->copies.size() >= need.count || policy_.degrades || stop_.token().cancelled();
+  };
+  std::ranges::for_each(std::span(copies).subspan(1), count);
+  for (Feed* const feed : need.feeds) {
+    if (suffices() || !feed->is_in_sync() || std::ranges::count(copies, feed, &Copy::feed) > 0)
+      continue;
+    count({.feed = feed,
+           .result = co_await pass_on(context, replica(), *result, to, *feed,
+                                      std::bind_front(gives_way, feed))});
   }
-  if (result) co_return result;
-  co_return fail(std::move(result).error().with(Outcome::not_applied));
+  if (suffices()) co_return result;
+  co_return fail(std::move(lack).with(Outcome::not_applied));
 }
 
 /// Slows a writer while a target that the mode lacks is catching up. The waiting writers together
@@ -437,8 +464,9 @@ Task<void> Leader::wait_until_installed(const Context& context, const std::strin
                                         std::uint64_t index, Mode mode) {
   const Need need = voters_.need_of(mode);
   const std::shared_ptr<void> counted = count_write();
-  GODWIT_CO_CHECK(co_await replica().installer().wait_until_installed(context, key));
-  const Context limited = context.with_timeout(voters_.timeout_of(need));
+  const CancelScope in_epoch(context, stop_.token());
+  GODWIT_CO_CHECK(co_await replica().installer().wait_until_installed(in_epoch.context(), key));
+  const Context limited = in_epoch.context().with_timeout(voters_.timeout_of(need));
   for (std::size_t left = need.count; const Feed* const feed : need.feeds) {
     if (left == 0 || feed->complete_index() < index) continue;
     --left;
@@ -528,6 +556,7 @@ Replication Leader::describe() const {
     const bool is_in_sync = feed.is_in_sync() || (holds_commits && voters_.counts_on(feed));
     const bool is_fit = is_in_sync && !roster_.awaits_name(name) && !feed.keeps_making_holes();
     target.standing = is_fit ? Standing::in_sync : Standing::behind;
+    if (!feed.is_backlog_known()) continue;
     const std::uint64_t first_entries =
         feed.complete_index() == 0 ? 1 : 0;  // The epoch's own entry
     target.writes_at_risk =

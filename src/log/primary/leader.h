@@ -77,6 +77,7 @@ class Leader {
   [[nodiscard]] Task<void> hold_writes(const Context& context);
   void release_writes();
   /// Waits until the stores that `mode` counts have installed the entry `index` for `key`.
+  /// Errors: also cancelled if the epoch ends.
   [[nodiscard]] Task<void> wait_until_installed(const Context& context, const std::string& key,
                                                 std::uint64_t index, Mode mode);
   /// Waits for a moment, if a commit can soon confirm the entries that this epoch has inherited.

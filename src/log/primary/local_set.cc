@@ -49,6 +49,7 @@ Task<void> LocalSet::lead_alone(const Context& context) {
     record.set_primary(local_->name());
     record.set_last_unproven(draft.entry.position().epoch_number());
     record.set_last_failover(inherited->last_failover());
+    record.set_last_loss(inherited->last_loss());
     record.set_moves(inherited->moves());
     draft.put(record_row(std::string(kEpochKey), record.SerializeAsString()));
     return {};
@@ -237,7 +238,7 @@ Task<void> LocalSet::set_seat(const Context& context, const std::string& store, 
   GODWIT_CO_TRY(const KeyLocks::Held turn, co_await turn_.acquire(context, {}));
   GODWIT_CO_TRY(Member* const member, find(store));
   member->has_seat = has_seat;
-  log_seat(failures_, store, has_seat);
+  log_seat(failures_, *member, has_seat);
   drop_unseated();
   co_return Result<void>();
 }
@@ -259,6 +260,7 @@ void LocalSet::drop_unseated() {
 /// Ends the epoch, and opens `stores` again. REQUIRES: the caller has the turn.
 asio::awaitable<void> LocalSet::reopen(const Context& context, std::vector<Member*> stores) {
   co_await end_epoch();
+  failed_leader_.reset();
   obstacle_.reset();
   for (Member* const store : stores) store->close_soon(Member::Sequel::reopen);
   // `act` then begins the next epoch, or says which store is missing.
@@ -328,6 +330,12 @@ asio::awaitable<void> LocalSet::supervise(Context context) {
   }
 }
 
+/// Returns the leader, or else the one whose failover is unfinished, or null.
+std::shared_ptr<Leader> LocalSet::last_leader() const {
+  if (leader_) return leader_;
+  return failed_leader_ && !failed_leader_->primary().is_available() ? failed_leader_ : nullptr;
+}
+
 /// Begins an epoch if the group needs one. Returns the obstacle, if any.
 Task<void> LocalSet::act(const Context& context) {
   GODWIT_CO_TRY(const KeyLocks::Held turn, co_await turn_.acquire(context, {}));
@@ -338,19 +346,20 @@ Task<void> LocalSet::act(const Context& context) {
     co_return fail(Code::unavailable, "the store is not open");
   }
   const MoveOptions automatic{.kind = MoveKind::failover, .automatic = true};
+  const std::shared_ptr<Leader> last = last_leader();
   // A store with a later epoch may have the better log, so the group plans as at a start.
-  if (!leader_ || (is_superseded_ && local_->is_available())) {
+  if (!last || (leader_ && is_superseded_ && local_->is_available())) {
     const Planner plan = [this](auto stores) {
       return plan_opening(policy(), stores, last_epoch_);
     };
     GODWIT_CO_CHECK(co_await succeed(context, Reason::start, plan, automatic));
-  } else if (local_->is_down_for(options_.failover.detection_window)) {
+  } else if (last->primary().is_down_for(options_.failover.detection_window)) {
     if (!policy().fails_over || state_.failover_is_paused)
       co_return fail(Code::unavailable, "automatic failover is off");
     GODWIT_CO_CHECK(check_failover_limits(options_.failover, state_.failovers, world_.wall_now()));
     GODWIT_CO_CHECK(co_await fail_over(context, automatic));
     co_return Result<void>();
-  } else if (is_superseded_) {
+  } else if (!leader_ || is_superseded_) {
     co_return fail(Code::unavailable, "the primary is unavailable");
   }
   if (wanted_.empty()) co_return Result<void>();
@@ -404,8 +413,8 @@ Task<MoveReport> LocalSet::switch_over(const Context& context, const MoveOptions
 
 Task<MoveReport> LocalSet::fail_over(const Context& context, const MoveOptions& options) {
   // Without a leader, an operator can confirm any reachable store.
-  LostPrimary lost = leader_ ? leader_->as_lost() : LostPrimary();
-  const std::shared_ptr<Leader> leader = leader_;
+  const std::shared_ptr<Leader> leader = last_leader();
+  LostPrimary lost = leader ? leader->as_lost() : LostPrimary();
   const Planner planner = [&](auto stores) {
     if (leader) lost = leader->as_lost();
     return plan_failover(policy(), stores, lost, !options.automatic, options.to);
@@ -464,9 +473,10 @@ Task<Succession> LocalSet::succeed(const Context& context, Reason reason, Planne
                                    const MoveOptions& move) {
   const GroupStatus before =
       observers_.status ? observers_.status() : GroupStatus{.at = world_.wall_now()};
-  const std::shared_ptr<Leader> leader = leader_;
+  const std::shared_ptr<Leader> leader = last_leader();
+  if (leader_) obstacle_.reset();
   co_await end_epoch();
-  obstacle_ = leader ? std::nullopt : obstacle_;
+  failed_leader_ = reason == Reason::failover ? leader : nullptr;
   const auto flush = [&](Member& member) -> asio::awaitable<void> {
     const Context limited = context.with_timeout(member.options().check_timeout);
     co_await member.follower().stop();
@@ -474,7 +484,7 @@ Task<Succession> LocalSet::succeed(const Context& context, Reason reason, Planne
   };
   TaskGroup flushes(world_.executor());
   for (Member& member : members_) {
-    const bool is_lost = reason == Reason::failover && leader && &member == local_;
+    const bool is_lost = reason == Reason::failover && leader && &member == &leader->primary();
     if (member.is_available() && !is_lost) flushes.spawn(flush(member));
   }
   co_await flushes.join();
@@ -496,6 +506,7 @@ Task<Succession> LocalSet::succeed(const Context& context, Reason reason, Planne
   std::vector<format::Row> records;
   if (moves > moves_)
     records = {record_row(kStateKey.key, encode_group_state(state_after(move, plan, before)))};
+  failed_leader_.reset();  // From here on, a log may outrank what that leader knows.
   GODWIT_CO_CHECK(co_await begin_epoch(context, epoch, plan, moves, {}, std::move(records)));
   last_epoch_ = {epoch, plan.successor};
   moves_ = moves;

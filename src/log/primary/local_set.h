@@ -37,6 +37,7 @@ class LocalSet final : public ReplicaSet {
 
   [[nodiscard]] Task<void> lead_alone(const Context& context);
   [[nodiscard]] asio::awaitable<void> supervise(Context context);
+  [[nodiscard]] std::shared_ptr<Leader> last_leader() const;
   [[nodiscard]] Task<void> act(const Context& context);
   [[nodiscard]] bool expects_failover() const;
 
@@ -62,6 +63,7 @@ class LocalSet final : public ReplicaSet {
   [[nodiscard]] Task<Epoch> promise_epoch(const Context& context, const Succession& plan,
                                           std::uint32_t moves);
 
+  std::shared_ptr<Leader> failed_leader_;  ///< has ended, and knows which targets may take over
   std::optional<LastEpoch> last_epoch_;
   std::uint32_t moves_ = 0;  ///< the number of switchovers and failovers in the group's life
   std::string wanted_;       ///< the store that takes over once it has caught up, or ""

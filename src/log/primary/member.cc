@@ -69,7 +69,8 @@ class Member::Others final : public OtherStores {
       if (other->is_readable()) object = co_await other->open_body(context, body, range);
       if (object && is_verified_before_release(body)) {
         omitted.push_back(other->name());
-        const auto resume = [=, this](ByteRange rest, Error damage) -> Task<GetResult> {
+        const auto resume = [this, context, body, omitted](ByteRange rest,
+                                                           Error damage) -> Task<GetResult> {
           Result<GetResult> next = co_await open_except(context, body, omitted, rest);
           co_return next ? std::move(next) : fail(std::move(damage));
         };

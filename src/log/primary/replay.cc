@@ -31,7 +31,7 @@ Result<Horizon> read_horizon(const Rows& rows) {
 }
 
 /// Makes the write of `item` current. A put that the writer had not seen becomes a review item.
-Result<void> apply_write(Draft& draft, KeyHistory& history, Row item) {
+Result<void> apply_write(Draft& draft, KeyHistory& history, const Row& item) {
   const OptionalRow replaced = history.current();
   const bool was_seen =
       !replaced || from_message(replaced->changed_at()) <= from_message(item.diverged_at());
@@ -109,7 +109,7 @@ OptionalRow set_aside(const Row& row, const Divergence& divergence) {
   if (is_void || !is_write) return std::nullopt;
   // A moved row keeps the body's time, so an older body predates the diverged log.
   if (row.time() <= divergence.common.time()) {
-    if (!is_protection(row) || lock_of(row.attributes()) == ObjectLock()) return std::nullopt;
+    if (!is_protection(row) || row.lock_time() <= divergence.common.time()) return std::nullopt;
     Row locked = row;
     *locked.mutable_diverged_at() = to_message(divergence.common.end());
     return locked;
@@ -159,10 +159,16 @@ Result<void> tighten(Draft& draft, const Row& protection, bool is_unused,
     if (is_unused) draft.put(std::move(item));
     return {};
   }
+  format::Position& replayed = *version->mutable_replayed_lock();
+  if (from_message(replayed).epoch == from_message(protection.changed_at()).epoch &&
+      replayed.time() >= protection.lock_time())
+    return {};
+  replayed = protection.changed_at();
+  replayed.set_time(protection.lock_time());
+  version->set_lock_time(draft.time().value);
   const ObjectLock own = lock_of(version->attributes());
-  const ObjectLock stricter = replica::tightened_lock(own, lock, draft.now);
-  set_lock(*version->mutable_attributes(), stricter);
-  if (stricter != own) draft.put(*std::move(version));
+  set_lock(*version->mutable_attributes(), replica::tightened_lock(own, lock, draft.now));
+  draft.put(*std::move(version));
   return {};
 }
 

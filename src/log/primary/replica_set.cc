@@ -25,10 +25,11 @@ Result<void> check_not_displaced(const std::list<Member>& stores) {
                   .with_hint("let only one process write, and connect the others to it"));
 }
 
-void log_seat(const FailureLog& log, const std::string& store, bool has_seat) {
+void log_seat(const FailureLog& log, const Peer& store, bool has_seat) {
+  if (!has_seat && !store.is_leaving) return;  // The status shows the store as joining.
   log.sink().write(LogLevel::info,
                    has_seat ? "a store has joined the group" : "a store has left the group",
-                   {{"store", store}});
+                   {{"store", store.name()}});
 }
 
 ReplicaSet::ReplicaSet(World& world, std::span<const Setup> stores,
@@ -36,14 +37,14 @@ ReplicaSet::ReplicaSet(World& world, std::span<const Setup> stores,
     : world_(world),
       options_(options),
       failures_(failures),
+      home_(stores.front().options.replica.store),
       turn_(world),
       loops_(world.executor()) {
   for (const Setup& each : stores) {
     members_.emplace_back(world, *this, Replica::Resources{each.store, each.database, failures},
                           each.options);
   }
-  local_ = &members_.front();
-  home_ = local_->name();
+  local_ = &members_.front();  // NOLINT(*-prefer-member-initializer): needs the loop
 }
 
 Task<void> ReplicaSet::open_members(const Context& context) {
@@ -234,8 +235,8 @@ Task<void> ReplicaSet::begin_epoch(const Context& context, const Epoch& epoch,
     record.set_last_failover(epoch.number);
   }
   if (!plan.is_proven) record.set_last_unproven(epoch.number);
+  if (plan.is_loss) record.set_last_loss(epoch.number);
   if (plan.is_loss && !policy().replays) {
-    record.set_last_loss(epoch.number);
     record.set_refuses_until(
         Duration((world_.wall_now() + policy().pause_after_loss).time_since_epoch()).count());
   }

@@ -31,7 +31,7 @@ struct ReplicaSetOptions {
                                                  const FailoverCount& count, WallTime now);
 /// Fails if another process has opened one of `stores` for writing.
 [[nodiscard]] Result<void> check_not_displaced(const std::list<Member>& stores);
-void log_seat(const FailureLog& log, const std::string& store, bool has_seat);
+void log_seat(const FailureLog& log, const Peer& store, bool has_seat);
 
 /// Thread safety: engine executor only; calls may run concurrently.
 class ReplicaSet : public Member::Group {

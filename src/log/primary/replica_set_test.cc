@@ -207,6 +207,55 @@ TEST_F(Group, a_body_that_the_only_target_refuses_changes_nothing) {
   EXPECT_THAT(objects("a", kSpareKeys), IsEmpty());
 }
 
+TEST_F(Group, a_body_goes_to_the_second_target_or_else_changes_nothing) {
+  start({"a", "b", "c"});
+  sleep(5s);
+  view("b").conditions = {.put_delay = 1h, .slow_prefix = "kbig"};
+  EXPECT_TRUE(finish(put("kbig1", kLarge + "fits c", /*is_streamed=*/true)));
+  sleep(2min);
+  view("b").conditions = {};
+  sleep(2h);
+  for (const char* const name : {"b", "c"})
+    view(name).conditions = {.put_delay = 1h, .slow_prefix = "kbig"};
+  EXPECT_EQ(finish(put("kbig2", kLarge + "fits none")).error().outcome(), Outcome::not_applied);
+  EXPECT_TRUE(finish(put("k", "small")));
+}
+
+TEST_F(Group, a_failover_continues_after_a_third_store_has_failed_its_promise) {
+  policy.mode = Mode::async;
+  start({"a", "b", "c"});
+  ASSERT_TRUE(finish(put("k", "kept")));
+  sleep(5s);
+  for (const char* const name : {"a", "c"}) set_away(name, true);
+  sleep(1min);
+  ASSERT_TRUE(finish(put("k2", "later")));
+  EXPECT_EQ(set->local().name(), "b");
+  EXPECT_EQ(read({.key = "k"}), "kept");
+}
+
+TEST_F(Group, the_wait_for_an_install_ends_with_the_epoch) {
+  start({"a", "b", "c"});
+  sleep(5s);
+  ASSERT_TRUE(finish(put("k", "committed")));
+  set_away("a", true);
+  const std::shared_ptr<Leader> leader = finish(set->leader(context)).value();
+  const MonoTime begun = world.mono_now();
+  const Context limited = context.with_timeout(5min);
+  EXPECT_FALSE(finish(leader->wait_until_installed(limited, "k", 1, policy.mode)));
+  EXPECT_LT(world.mono_now() - begun, 30s);
+}
+
+TEST_F(Group, the_risk_of_a_target_that_has_been_away_since_the_start_is_unknown) {
+  policy.mode = Mode::async;
+  start({"a", "b"});
+  sleep(5s);
+  set_away("b", true);
+  ASSERT_TRUE(finish(put("k", "only at a")));
+  kill();
+  start({"a", "b"}, /*away=*/"b");
+  EXPECT_EQ(set->replication()->targets.at(0).writes_at_risk, std::nullopt);
+}
+
 TEST_F(Group, a_failover_keeps_every_commit_and_the_former_primary_drops_its_failed_write) {
   start({"a", "b", "c"});
   ASSERT_TRUE(finish(put("k1", kLarge + "committed")));
@@ -410,6 +459,19 @@ TEST_F(Group, an_initial_sync_adopts_equal_objects_and_reviews_the_others) {
   EXPECT_THAT(review(), ElementsAre(Pair("k2", "another")));
 }
 
+TEST_F(Group, an_edit_of_an_adopted_objects_copy_is_not_taken_for_that_object) {
+  plant("a", "k", "theirs");
+  start({"a", "b"});
+  sleep(1min);
+  ViewBody bytes(as_bytes(std::string_view("edited")));
+  const PutOptions same_id{.metadata = finish(store("b").head(context, "k"))->metadata};
+  finish(store("b").put(context, "k", {&bytes, 6}, same_id)).value();
+  finish(set->find("b").value()->replica()->installer().inspect(context, "k")).value();
+  sleep(1min);
+  EXPECT_THAT(objects("b"), ElementsAre(Pair("k", "theirs")));
+  EXPECT_THAT(review(), ElementsAre(Pair("k", "edited")));
+}
+
 TEST_F(Group, an_initial_sync_skips_an_object_that_a_working_primary_cannot_read) {
   for (const char* const key : {"k1", "k2"}) plant("a", key, "theirs");
   policy.mode = Mode::async;
@@ -497,6 +559,16 @@ TEST_F(Group, a_damaged_version_is_repaired_instead_of_being_copied_to_a_spare) 
   EXPECT_THAT(objects("a", kSpareKeys), ElementsAre(Pair(testing::_, kLarge + "old")));
 }
 
+TEST_F(Group, a_bad_sector_is_repaired_from_a_target) {
+  start({"a", "b"});
+  ASSERT_TRUE(finish(put("k", "precious")));
+  sleep(5s);
+  view("a").conditions.bad_sector_key = "k";
+  EXPECT_EQ(read({.key = "k"}), "precious");
+  sleep(5s);
+  EXPECT_EQ(set->local().report().scrub.repaired, 1);
+}
+
 TEST_F(Group, a_body_that_the_primary_has_lost_comes_back_from_a_target) {
   start({"a", "b"});
   ASSERT_TRUE(finish(put("k", "precious")));
@@ -551,6 +623,22 @@ TEST(SetAside, keeps_a_write_in_a_weaker_mode_despite_a_proof) {
   EXPECT_TRUE(set_aside(row, {.is_proven = true}));
 }
 
+TEST(SetAside, replays_no_lock_that_a_diverged_write_has_only_moved) {
+  format::Position common;
+  common.set_index(1);
+  common.set_time(5);
+  const Divergence divergence{EpochEnds(std::vector{common})};
+  format::Row row;
+  row.set_table(format::VERSION);
+  row.set_time(1);
+  row.mutable_body()->set_id("id");
+  row.mutable_attributes()->set_legal_hold(true);
+  row.set_lock_time(5);
+  EXPECT_FALSE(set_aside(row, divergence));
+  row.set_lock_time(6);
+  EXPECT_TRUE(set_aside(row, divergence));
+}
+
 TEST_F(Group, a_returning_store_restores_its_legal_hold_or_else_the_locked_version) {
   policy.mode = Mode::async;
   start({"a", "b"});
@@ -561,6 +649,7 @@ TEST_F(Group, a_returning_store_restores_its_legal_hold_or_else_the_locked_versi
     for (const char* const key : {"k1", "k2"}) {
       GODWIT_TRY(OptionalRow row, draft.rows.find({.key = key}));
       row->mutable_attributes()->set_legal_hold(true);
+      row->set_lock_time(draft.time().value);
       draft.put(*row);
     }
     return {};
@@ -575,6 +664,42 @@ TEST_F(Group, a_returning_store_restores_its_legal_hold_or_else_the_locked_versi
   const OptionalRow row = finish(set->replica().catalog().find(context, {.key = "k1"})).value();
   EXPECT_TRUE(row->attributes().legal_hold());
   EXPECT_THAT(review(), ElementsAre(Pair("k2", "evidence")));
+}
+
+TEST_F(Group, a_hold_that_two_stores_hand_over_stays_released) {
+  start({"a", "b"});
+  ASSERT_TRUE(finish(put("k", "evidence")));
+  const auto find = [this] {
+    return *finish(set->replica().catalog().find(context, {.key = "k"})).value();
+  };
+  format::Row diverged = find();
+  diverged.mutable_attributes()->set_legal_hold(true);
+  const auto hand_over = [&] {
+    finish(set->local().keep_for_review(context, diverged)).value();
+    sleep(1s);
+    return find().attributes().legal_hold();
+  };
+  EXPECT_TRUE(hand_over());
+  ASSERT_TRUE(finish(set->replica().write(context, [](Draft& draft) -> Result<void> {
+    GODWIT_TRY(OptionalRow row, draft.rows.find({.key = "k"}));
+    row->mutable_attributes()->set_legal_hold(false);
+    draft.put(*row);
+    return {};
+  })));
+  EXPECT_FALSE(hand_over());
+  diverged.set_lock_time(diverged.lock_time() + 1);
+  EXPECT_TRUE(hand_over()) << "a later change of the diverged log is news";
+}
+
+TEST_F(Group, a_failover_without_a_successor_is_reported_once) {
+  start({"a", "b"});
+  ASSERT_TRUE(finish(put("k", "data")));
+  int reports = 0;
+  set->observe({.on_failed_failover = [&reports](const Error&) { ++reports; }});
+  for (const char* const name : {"a", "b"}) set_away(name, true);
+  sleep(2min);
+  EXPECT_EQ(reports, 1);
+  kill();
 }
 
 TEST_F(Group, a_single_store_gets_a_target_that_can_take_over) {
@@ -603,6 +728,20 @@ TEST_F(Group, an_incomplete_new_target_does_not_prevent_a_failover) {
   sleep(1min);
   EXPECT_EQ(set->local().name(), "b");
   EXPECT_EQ(read({.key = "j"}), "new");
+  view("c").conditions = {};
+}
+
+TEST_F(Group, an_incomplete_target_does_not_prevent_a_failover_after_a_restart) {
+  start({"a", "b"});
+  ASSERT_TRUE(finish(put("k", kLarge + "old")));
+  sleep(5s);
+  kill();
+  start({"a", "b", "c"}, /*away=*/"c");
+  view("c").conditions = {.put_delay = 1h, .slow_prefix = "k"};
+  sleep(1min);
+  set_away("a", true);
+  sleep(1min);
+  EXPECT_EQ(set->local().name(), "b");
   view("c").conditions = {};
 }
 

@@ -128,7 +128,8 @@ Task<PageDifferences> RowComparer::compare(const Context& context, const RowPage
     if (place == places.end()) {
       size += replaced.emplace_back(row).ByteSizeLong();
     } else if (unapplied_.empty() || !unapplied_.contains(id_of(row))) {
-      found.held[place->second / 8] |= static_cast<char>(1U << place->second % 8);
+      char& bits = found.held[place->second / 8];
+      bits = static_cast<char>(static_cast<unsigned char>(bits) | 1U << place->second % 8);
     }
     return size < kMaxResultSize;
   };

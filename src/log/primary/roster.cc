@@ -78,6 +78,10 @@ asio::awaitable<void> Roster::keep_names(Context context) {
   }
 }
 
+bool Roster::should_leave(const Feed& feed) const {
+  return feed.target().is_leaving || (feed.target().has_seat && voters_.should_rest(feed));
+}
+
 /// Returns true if nothing depends on the target of `feed` any more.
 bool Roster::may_unseat(const Feed& feed) const {
   const std::string& name = feed.target().name();
@@ -90,7 +94,7 @@ bool Roster::may_unseat(const Feed& feed) const {
 /// A target gets its seat before it counts, and loses that seat only after it has ceased to count.
 asio::awaitable<void> Roster::keep_seats(Context context) {
   const auto needs_change = [this](const Feed& feed) {
-    if (!feed.target().is_leaving) return !feed.status.is_counted && voters_.may_count(feed);
+    if (!should_leave(feed)) return !feed.status.is_counted && voters_.may_count(feed);
     return feed.status.is_counted ? voters_.can_do_without(feed) : may_unseat(feed);
   };
   while (context.check()) {
@@ -110,7 +114,7 @@ asio::awaitable<void> Roster::keep_seats(Context context) {
 
 Task<void> Roster::change_seat(const Context& context, Feed& feed) {
   const std::string& name = feed.target().name();
-  if (!feed.target().is_leaving) {
+  if (!should_leave(feed)) {
     GODWIT_CO_CHECK(co_await parts_.set_seat(context, name, /*has_seat=*/true));
     const auto last = std::ranges::max_element(
         feeds_, {}, [](const Feed& each) { return each.status.leased_until; });
@@ -123,7 +127,7 @@ Task<void> Roster::change_seat(const Context& context, Feed& feed) {
   const std::string counter(kMissingUsage);
   GODWIT_CO_TRY(const catalog::Usage missing,
                 co_await parts_.primary.replica()->catalog().usage(context, counter));
-  if (feed.target().is_available() &&
+  if (feed.target().is_leaving && feed.target().is_available() &&
       std::cmp_greater(missing.objects, parts_.primary.report().holes))
     co_return fail(Code::unavailable, "the primary may still need a body of the target");
   GODWIT_CO_CHECK(co_await parts_.set_seat(context, name, /*has_seat=*/false));

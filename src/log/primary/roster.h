@@ -75,6 +75,7 @@ class Roster {
 
  private:
   [[nodiscard]] Names wanted_names() const;
+  [[nodiscard]] bool should_leave(const Feed& feed) const;
   [[nodiscard]] bool may_unseat(const Feed& feed) const;
   [[nodiscard]] Task<void> change_seat(const Context& context, Feed& feed);
 

@@ -29,18 +29,21 @@ bool meets_every_quorum(const Policy& policy, Stores stores) {
 
 /// Returns true if the reached stores can commit, once the paused stores have been dropped. An
 /// epoch that cannot commit would gain nothing, and would outrank the logs of the other stores.
-bool can_commit(const Policy& policy, Stores stores, const std::optional<Names>& members) {
+bool can_commit(const Policy& policy, Stores stores, const std::optional<Names>& members,
+                std::size_t newcomers = 0) {
   if (policy.may_commit_alone()) return true;
   const auto reached = std::ranges::count_if(stores, &Candidate::is_reached);
-  if (policy.has_quorum()) return std::cmp_greater(reached, policy.min_sync_replicas);
+  if (policy.has_quorum())
+    return static_cast<std::size_t>(reached) + newcomers > policy.min_sync_replicas;
   return std::ranges::all_of(stores, [&members](const Candidate& store) {
     return store.is_reached || store.is_paused || (members && !has_name(*members, store.name));
   });
 }
 
 /// Returns the most complete log. Among equals, `preferred` comes first.
-/// REQUIRES: some store has a log.
-const Candidate& best_log(const Policy& policy, Stores stores, const std::string& preferred) {
+/// `has_all_logs` says that the former primary's log is among them. REQUIRES: some store has a log.
+const Candidate& best_log(const Policy& policy, Stores stores, const std::string& preferred,
+                          bool has_all_logs = false) {
   std::vector<const Candidate*> owners;
   for (const Candidate& store : stores) {
     if (store.has_log())
@@ -53,7 +56,16 @@ const Candidate& best_log(const Policy& policy, Stores stores, const std::string
   // write of a stronger mode, so the preferred store then has all such writes of the best log.
   const Candidate& first = *owners.front();
   const bool is_ahead = first.name == preferred && first.furthest > best.complete;
-  return policy.mode == Mode::async && is_ahead ? first : best;
+  return policy.mode == Mode::async && is_ahead && !has_all_logs ? first : best;
+}
+
+/// Returns true if another store is ahead of `successor` in some bucket. In `async` mode, those
+/// writes may have been acknowledged before a machine was restored.
+bool is_overtaken(const Policy& policy, Stores stores, const std::string& successor) {
+  const Position complete = find_store(stores, successor)->complete;
+  return policy.mode == Mode::async && std::ranges::any_of(stores, [&](const Candidate& store) {
+           return store.has_log() && store.name != successor && store.furthest > complete;
+         });
 }
 
 /// Returns the first store that may take over without an operator, or null.
@@ -134,7 +146,9 @@ Result<Succession> plan_opening(const Policy& policy, Stores stores,
   if (!has_reached_all && !may_continue())
     return too_few_stores("an unreachable store may have later writes");
   plan.wanted = wanted->name;
-  plan.successor = is_new ? plan.wanted : best_log(policy, stores, plan.wanted).name;
+  plan.successor =
+      is_new ? plan.wanted : best_log(policy, stores, plan.wanted, plan.is_proven).name;
+  plan.is_proven &= !is_overtaken(policy, stores, plan.successor);
   plan.members = first_members(policy, stores, plan, roles.members, policy.degrades);
   return plan;
 }
@@ -179,8 +193,13 @@ Result<Succession> plan_appointed(const Policy& policy, Stores stores,
                                   const Appointment& appointment) {
   const Candidate& own = *find_store(stores, appointment.primary);
   const bool is_new = std::ranges::none_of(stores, &Candidate::has_log);
-  const Candidate& best = is_new ? own : best_log(policy, stores, own.name);
   const bool has_reached_all = std::ranges::all_of(stores, &Candidate::is_reached);
+  // A primary that has lost its log may have had later writes, like an unreachable store.
+  const bool has_all_logs =
+      has_reached_all && std::ranges::all_of(stores, [&](const auto& store) {
+        return store.can_vouch() || (!appointment.has_moved && store.name != own.name);
+      });
+  const Candidate& best = is_new ? own : best_log(policy, stores, own.name, has_all_logs);
   // The primary's machine may have been restored, so only a target can vouch for the last commit.
   std::vector<Candidate> targets(stores.begin(), stores.end());
   for (Candidate& store : targets) store.is_reached &= store.name != own.name;
@@ -202,15 +221,10 @@ Result<Succession> plan_appointed(const Policy& policy, Stores stores,
   if (!has_reached_all && !appointment.is_forced && !has_commits())
     return too_few_stores("an unreachable store may have later writes");
   const std::optional<Names> named = is_new ? std::nullopt : std::optional(appointment.named);
-  if (!appointment.has_moved && !can_commit(policy, stores, named))
+  if (!appointment.has_moved && !can_commit(policy, stores, named, appointment.newcomers))
     return too_few_stores("too few targets are reachable");
 
   Succession plan{.successor = best.name, .wanted = own.name};
-  // A primary that has lost its log may have had later writes, like an unreachable store.
-  const bool has_all_logs =
-      has_reached_all && std::ranges::all_of(stores, [&](const auto& store) {
-        return store.can_vouch() || (!appointment.has_moved && store.name != own.name);
-      });
   // After a forced move, the former primary can still commit with the unreachable stores.
   const bool is_exact = !appointment.may_lack_commits && !appointment.is_forced;
   if (is_new)
@@ -219,6 +233,7 @@ Result<Succession> plan_appointed(const Policy& policy, Stores stores,
     plan.is_proven =
         has_all_logs || (appointment.has_moved ? is_exact && has_moved_commits : is_vouched);
   plan.is_loss = !plan.is_proven && (appointment.has_moved || !own.has_log());
+  plan.is_proven &= !is_overtaken(policy, stores, plan.successor);
   plan.members = first_members(policy, stores, plan, named, policy.degrades);
   return plan;
 }

@@ -81,10 +81,12 @@ struct Appointment {
   std::string primary;
   Names named = {};              ///< see Naming
   std::uint64_t last_epoch = 0;  ///< the number of the last epoch that may have begun
-  // The remaining fields describe the moves of the primary since that epoch has begun.
+  // The next three fields describe the moves of the primary since that epoch has begun.
   bool has_moved = false;
   bool may_lack_commits = false;
   bool is_forced = false;  ///< An operator has accepted any loss.
+  /// The available targets without a seat. They vouch for nothing, but can soon acknowledge writes.
+  std::size_t newcomers = 0;
 };
 
 /// Plans the epoch of an appointed primary, after the reached stores have promised that epoch. If

@@ -16,7 +16,7 @@ const Policy kAsync{.mode = Mode::async};
 /// Returns the stores "a", "b" and "c" with logs of these lengths, in which "a" is the primary. A
 /// negative length stands for an unreachable store.
 std::vector<Candidate> stores(std::initializer_list<int> lengths,
-                              std::optional<Names> members = {}) {
+                              const std::optional<Names>& members = {}) {
   std::vector<Candidate> all;
   for (const int length : lengths) {
     Candidate& store =
@@ -133,6 +133,23 @@ TEST(Failover, keeps_a_protection_that_has_passed_another_buckets_upload) {
   all[1].furthest = {kEpoch, 7};
   EXPECT_EQ(plan_failover(kAsync, all, {"a"}, /*is_forced=*/false)->successor, "b");
   EXPECT_EQ(plan_appointed(kAsync, all, {"b", {}, 3, /*has_moved=*/true})->successor, "b");
+}
+
+TEST(Appointed, prefers_the_former_primary_to_a_store_that_is_ahead_in_one_bucket) {
+  std::vector<Candidate> all = stores({10, 9});
+  all[1].furthest = {kEpoch, 11};
+  const Succession plan = plan_appointed(kAsync, all, {"b", {}, 3, /*has_moved=*/true}).value();
+  EXPECT_EQ(plan.successor, "a");
+  EXPECT_FALSE(plan.is_loss);
+  EXPECT_FALSE(plan.is_proven) << "'a' may have been restored";
+  EXPECT_FALSE(plan_opening(kAsync, all, LastEpoch{kEpoch, "a"})->is_proven);
+}
+
+TEST(Appointed, begins_an_epoch_that_only_a_new_target_can_commit) {
+  Appointment appointment{"a", {"b"}, 3};
+  EXPECT_FALSE(plan_appointed(kQuorum, stores({5, -1}), appointment));
+  appointment.newcomers = 1;
+  EXPECT_FALSE(plan_appointed(kQuorum, stores({5, -1}), appointment).value().is_proven);
 }
 
 TEST(Appointed, passes_its_role_to_a_target_that_is_ahead_of_its_restored_log) {

@@ -95,6 +95,10 @@ Result<void> Voters::check(Mode mode) const {
   std::size_t promising = count_feeds(need.feeds, &Feed::is_promising);
   if (need.feeds.size() < need.count) {  // A target becomes a member once it has caught up.
     promising = count_feeds(expected(), &Feed::is_promising);
+  } else if (promising < need.count && policy_.has_quorum()) {
+    promising += count_feeds(expected(), [this](const Feed* feed) {
+      return !feed->status.is_counted && may_count(*feed);
+    });
   }
   // With `degrade`, and after a pause, the members are about to change.
   const bool will_change = !is_stronger(mode, policy_.mode) && policy_.has_members() &&
@@ -146,9 +150,17 @@ bool Voters::should_give_way(const Feed& feed) const {
 
 // An incomplete store vouches for nothing, so its seat could only prevent a failover.
 bool Voters::may_count(const Feed& feed) const {
-  const bool lacks_targets = policy_.mode != Mode::async &&
-                             count_feeds(all(), &Feed::is_promising) < policy_.min_sync_replicas;
+  const auto responds = [](const Feed* each) {
+    return each->is_promising() && !each->target().is_silent();
+  };
+  const bool lacks_targets =
+      policy_.mode != Mode::async && count_feeds(all(), responds) < policy_.min_sync_replicas;
   return !feed.target().is_leaving && feed.is_in_sync() && (!feed.is_filling() || lacks_targets);
+}
+
+bool Voters::should_rest(const Feed& feed) const {
+  return policy_.has_quorum() && feed.is_filling() && feed.is_in_sync() && !may_count(feed) &&
+         feed.target().report().missing.objects > 0 && can_do_without(feed);
 }
 
 bool Voters::can_do_without(const Feed& feed) const {

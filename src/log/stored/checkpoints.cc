@@ -70,6 +70,7 @@ Task<std::optional<format::Manifest>> find_fallback(const Context& context, LogO
 Task<void> create_log(const Context& context, LogObjects& objects) {
   format::Manifest first;
   *first.mutable_replay_from() = to_message(Place().next());
+  first.set_renewed(Duration(context.world().wall_now().time_since_epoch()).count());
   co_return co_await write_manifest(context, objects, first);
 }
 

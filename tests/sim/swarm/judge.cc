@@ -142,7 +142,8 @@ class Judge {
     Failovers forced;
     std::ranges::copy_if(expectations_.failovers, std::back_inserter(forced), &Failover::is_forced);
     for (const auto& [name, operations] : buckets_) {
-      if (forced.empty()) check("bucket " + name, BucketModel{&exemptions_}, operations);
+      if (forced.empty() && !may_lose_setting(operations))
+        check("bucket " + name, BucketModel{&exemptions_}, operations);
     }
     for (const auto& [name, operations] : keys_) check_key(name.first, name.second, operations);
     for (const auto& [name, operations] : buckets_) {
@@ -169,6 +170,16 @@ class Judge {
  private:
   /// Returns true if further violations do not matter.
   [[nodiscard]] bool is_decided() const { return exemptions_.is_trial() && !violations_.empty(); }
+
+  /// Returns true if a failover may undo a setting that was visible, but never acknowledged. Only
+  /// the search for recovery points can then explain the bucket.
+  [[nodiscard]] bool may_lose_setting(const Operations& operations) const {
+    if (!expectations_.recovers_per_bucket || expectations_.failovers.empty()) return false;
+    return std::ranges::any_of(operations, [this](const Operation* each) {
+      return each->request.key.empty() && !each->is_decided() &&
+             each->start < expectations_.failovers.back().time;
+    });
+  }
 
   /// Returns a name that is the same for all buckets that share their recovery points.
   [[nodiscard]] std::string stream_of(const std::string& bucket) const {

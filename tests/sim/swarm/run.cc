@@ -85,8 +85,14 @@ Cluster::Options options_of(const Plan& plan, Story& story, Subscriber& subscrib
 enum class Damage : std::uint8_t { none, repairable, refused };
 using DamageOf = std::function<Damage(const std::string& store)>;
 
+bool refuses_reads(const Plan& plan, const std::string& store) {
+  if (!plan.has(Ingredient::refusals)) return false;
+  const RefusalRule rule = RefusalRule::draw(plan);
+  return rule.store == store && rule.calls == RefusalRule::Calls::reads;
+}
+
 /// Returns the first problem in a node's status, or "" if all is well.
-std::string problem_in(const GroupStatus& status, const std::string& primary,
+std::string problem_in(const Plan& plan, const GroupStatus& status, const std::string& primary,
                        const DamageOf& damage_of, Exemptions& exemptions) {
   if (status.topology == Topology::primary_replica) {
     if (status.primary != primary) return "another primary";
@@ -119,7 +125,10 @@ std::string problem_in(const GroupStatus& status, const std::string& primary,
       return "damage: " + scrub.store;
   }
   for (const BackgroundFailure& failure : status.background_failures) {
-    // The log must report a name that the store refuses.
+    // The log must report the objects that a store refuses.
+    if (failure.work == "scrub" && failure.error.contains("unreadable") &&
+        refuses_reads(plan, failure.store))
+      continue;
     if (failure.work.starts_with("install ") && failure.work.contains(kRefusedPrefix)) continue;
     return fmt::format("failing work: cannot {}: {}", failure.work, failure.error);
   }
@@ -652,10 +661,11 @@ class Run {
       Exemptions needed;
       for (const Cluster::Node& node : cluster_.nodes()) {
         if (!node.is_up || !problem.empty()) continue;
-        problem = problem_in(node.replicas().status(), cluster_.primary(), damage_of, needed);
+        problem =
+            problem_in(plan_, node.replicas().status(), cluster_.primary(), damage_of, needed);
         if (problem.empty() && node.home.group) {
-          problem = problem_in(node.home.replicas().status(), cluster_.primary(Cluster::kHomeGroup),
-                               damage_of, needed);
+          problem = problem_in(plan_, node.home.replicas().status(),
+                               cluster_.primary(Cluster::kHomeGroup), damage_of, needed);
           if (!problem.empty()) problem.insert(0, "in the home group ");
         }
         if (problem.empty() && has_undelivered_events(&node)) problem = "undelivered events";
