@@ -41,6 +41,55 @@ def test_a_streamed_put_outlasts_a_switchover(make_daemon, entry):
         assert lab.wait_in_sync().sites[1].get_json(f"{MAIN}/review")["items"] == []
 
 
+def test_status_keeps_what_verify_has_found_until_a_repair(sites):  # noqa: F811
+    a, b = sites
+    init(sites)
+    start(a, b)
+    s3 = client_at(a)
+    eventually(lambda: s3.create_bucket(Bucket="docs"), ignoring=(s3.exceptions.ClientError,))
+    s3.put_object(Bucket="docs", Key="k", Body=b"precious")
+    copy = b.home / "b/objects/docs/k"
+    eventually(lambda: a.status(MAIN)["targets"][0]["caught_up"] and copy.exists())
+    cli(a, "jobs", "sync")
+    copy.unlink()
+    assert "missing docs/k" in cli(a, "jobs", "verify", expect=1)
+    eventually(lambda: "differs from the primary" in cli(a, "status", expect=None))
+    cli(a, "jobs", "repair")
+    eventually(lambda: "differs from the primary" not in cli(a, "status", expect=None))
+    assert copy.read_bytes() == b"precious"
+
+
+def test_a_restore_replaces_no_write_since_the_failover(sites, set_test_hook):  # noqa: F811
+    set_test_hook("GODWIT_TEST_LOSS_PAUSE", "0s")
+    a, b = sites
+    init(sites, "--mode", "async")
+    start(a, b)
+    s3 = client_at(a)
+    eventually(lambda: s3.create_bucket(Bucket="docs"), ignoring=(s3.exceptions.ClientError,))
+    s3.put_object(Bucket="docs", Key="kept", Body=b"old")
+    eventually((b.home / "b/objects/docs/kept").exists)
+    b.kill()
+    for key in "kept", "replaced":
+        s3.put_object(Bucket="docs", Key=key, Body=b"lost")
+    a.kill()
+    start(b)
+    eventually(lambda: "done" in cli(b, "failover", "--yes", expect=None))
+    s3 = client_at(b)
+    eventually(lambda: s3.put_object(Bucket="docs", Key="replaced", Body=b"new"), ignoring=(s3.exceptions.ClientError,))
+    start(a)
+
+    def items():
+        return {item["key"]: item for item in b.get_json(f"{MAIN}/review")["items"]}
+
+    def read(key):
+        return s3.get_object(Bucket="docs", Key=key)["Body"].read()
+
+    eventually(lambda: len(items()) == 2)
+    cli(b, "review", "restore", "--prefix", "docs/", expect=None)
+    assert (read("kept"), read("replaced")) == (b"lost", b"new")
+    assert list(items()) == ["docs/replaced"] and items()["docs/replaced"]["superseded"]
+
+
 def test_an_async_failover_keeps_the_other_buckets_writes_and_then_refuses_writers(sites):  # noqa: F811
     a, b = sites
     init(sites, "--mode", "async")

@@ -33,6 +33,15 @@ TargetStatus status_of_target(const Peer& store, const StoreReport& report) {
                    .total_bytes = report.missing.bytes,
                    .is_total_known = false};
   }
+  if (const format::Differences& last = report.last_comparison; last.has_found()) {
+    status.last_comparison = {WallTime(Duration(last.found())),
+                              last.is_repair() ? ComparedBy::repair : ComparedBy::verify,
+                              last.compared(),
+                              last.differ(),
+                              last.extra(),
+                              last.prefix(),
+                              last.needs_content() ? VerifyLevel::content : VerifyLevel::listing};
+  }
   status.is_leaving = store.is_leaving;
   status.reads_locally = report.reads_locally && store.is_available();
   if (store.is_paused()) status.state = State::paused;

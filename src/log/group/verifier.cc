@@ -131,7 +131,7 @@ class Verifier {
   Task<Verdict> judge_bytes(Member& member, const Row& row) {
     const Result<std::string> own = co_await read(member, row.body());
     if (!own && own.error().code() == Code::not_found) co_return Verdict::missing;
-    if (!own && is_damage(own.error())) co_return Verdict::damaged;
+    if (!own && is_damage(member.store(), own.error())) co_return Verdict::damaged;
     if (!own) co_return fail(own.error());
     if (!row.body().block_checksums().empty() || row.body().size() == 0) co_return Verdict::same;
     if (&member == &primary_) co_return Verdict::unproven;
@@ -221,12 +221,47 @@ class Verifier {
   std::vector<std::string> extras_;
 };
 
+/// Returns the differences that are known after `report`. A comparison clears only the differences
+/// that it could have found.
+format::Differences remaining(const format::Differences& last, const Comparison& comparison,
+                              const RepairReport& report) {
+  const VerifyReport& found = report.found;
+  const bool reads_content = comparison.options.level == VerifyLevel::content;
+  format::Differences next;
+  next.set_is_repair(comparison.repairs);
+  next.set_compared(found.total);
+  next.set_differ(comparison.repairs ? report.failed : found.findings() - found.extra);
+  next.set_extra(comparison.repairs ? report.unchanged : found.extra);
+  next.set_needs_content(reads_content && next.differ() > 0 &&
+                         found.different + found.unreadable > 0);
+  std::string prefix = comparison.options.prefix;
+  const bool covers_last = !report.error && (reads_content || !last.needs_content()) &&
+                           last.prefix().starts_with(prefix);
+  if (last.differ() + last.extra() > 0 && !covers_last) {
+    next.set_differ(std::max(next.differ(), last.differ()));
+    next.set_extra(std::max(next.extra(), last.extra()));
+    next.set_needs_content(next.needs_content() || last.needs_content());
+    prefix.erase(std::ranges::mismatch(prefix, last.prefix()).in1, prefix.end());
+  }
+  next.set_prefix(std::move(prefix));
+  return next;
+}
+
 }  // namespace
 
 asio::awaitable<RepairReport> compare_target(const Context& context, ReplicaSet& stores,
                                              Member& target, const Comparison& comparison) {
   Verifier verifier(context, stores, target, comparison);
-  co_return co_await verifier.finish(verifier.compare());
+  RepairReport report = co_await verifier.finish(verifier.compare());
+  if (report.error && report.found.findings() == 0) co_return report;
+  Journal& journal = target.replica()->journal();
+  format::Notes change;
+  *change.mutable_last_comparison() =
+      remaining(journal.notes().last_comparison(), comparison, report);
+  change.mutable_last_comparison()->set_found(
+      context.world().wall_now().time_since_epoch().count());
+  if (const Result<Place> noted = journal.note(change); !noted) report.error = noted.error();
+  co_return report;
 }
 
 asio::awaitable<RepairReport> scrub(const Context& context, ReplicaSet& stores, Member& member) {

@@ -18,7 +18,8 @@ struct Comparison {
 
 /// Compares the plain objects of `target` with the primary's rows. At the level `content`, also
 /// reads the primary's copies and the older versions. An error that ends the comparison is in the
-/// report. REQUIRES: the store of `target` is open.
+/// report. The target's log records the remaining differences, for the status.
+/// REQUIRES: the store of `target` is open.
 [[nodiscard]] asio::awaitable<RepairReport> compare_target(const Context& context,
                                                            ReplicaSet& stores, Member& target,
                                                            const Comparison& comparison);

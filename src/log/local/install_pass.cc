@@ -603,6 +603,7 @@ class Installer::Pass {
     };
     refusal->second.lacks_body =
         refusal->second.error.code() == Code::corrupted || find_body(is_lacking) != nullptr;
+    refusal->second.lacks_current = current() != nullptr && is_lacking(*current());
     co_return refusal->second.next_attempt;
   }
 

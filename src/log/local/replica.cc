@@ -347,7 +347,7 @@ Task<Replica::Object> Replica::get(const Context& context, RowFinder find,
     }
     Result<GetResult> own = no_such_object();
     if (may_have(body)) own = co_await bodies_->open(context, row.body(), body, range);
-    if (!own && is_damage(own.error())) installer_->repair(body);
+    if (!own && is_damage(store(), own.error())) installer_->repair(body);
     if (own && is_verified_before_release(row.body())) {
       const ByteRange whole{0, body.size()};
       own->body = std::make_unique<ResumingBody>(
@@ -367,7 +367,7 @@ Task<Replica::Object> Replica::get(const Context& context, RowFinder find,
 /// Opens the `rest` of a read that has met `damage`, at another store.
 Task<GetResult> Replica::resume(Context context, format::Body content, Location body,
                                 ByteRange rest, Error damage) {
-  installer_->repair(body);
+  if (is_damage(store(), damage)) installer_->repair(body);
   if (resources_.others == nullptr) co_return fail(std::move(damage));
   world_.mark("a read continues at another store");
   Result<GetResult> other = co_await resources_.others->open(context, content, rest);
@@ -417,10 +417,10 @@ Task<GetResult> Replica::open_body(const Context& context, const format::Body& b
     if (on_damage == OnDamage::only_fail) co_return object;
     // The reader has the other stores, but only this one can repair its copy.
     const auto repair = [this, damaged = *location](ByteRange, Error damage) -> Task<GetResult> {
-      installer_->repair(damaged);
+      if (is_damage(store(), damage)) installer_->repair(damaged);
       co_return fail(std::move(damage));
     };
-    if (!object && is_damage(object.error())) installer_->repair(*location);
+    if (!object && is_damage(store(), object.error())) installer_->repair(*location);
     if (object) {
       object->body = std::make_unique<ResumingBody>(
           std::move(object->body), ByteRange{0, std::numeric_limits<Bytes>::max()}, repair);

@@ -12,10 +12,16 @@ namespace godwit::log {
          body.size() <= transfer::BlockChecksums::kMaxBlocks * kMiB;
 }
 
-/// Returns true if a read has met wrong bytes, or a bad sector.
-[[nodiscard]] inline bool is_damage(const Error& error) {
+/// Returns true if a read would fail again at the same store, but may succeed at another.
+[[nodiscard]] inline bool is_unreadable(const Error& error) {
   return error.code() == Code::corrupted ||
          (error.code() == Code::unavailable && error.retry() == Retry::never);
+}
+
+/// Returns true if a read has met wrong bytes, or a bad sector of a local disk.
+[[nodiscard]] inline bool is_damage(const Store& store, const Error& error) {
+  return error.code() == Code::corrupted ||
+         (store.capabilities().no_late_writes && is_unreadable(error));
 }
 
 /// Continues from another source, once, when the first one turns out to be damaged.
@@ -28,7 +34,7 @@ class ResumingBody final : public Body {
 
   Task<std::size_t> read(MutableByteSpan into) override {
     Result<std::size_t> count = co_await source_->read(into);
-    if (!count && is_damage(count.error()) && resume_ && rest_.size > 0) {
+    if (!count && is_unreadable(count.error()) && resume_ && rest_.size > 0) {
       const Resume resume = std::exchange(resume_, nullptr);
       GODWIT_CO_TRY(GetResult other, co_await resume(rest_, std::move(count).error()));
       source_ = std::move(other.body);

@@ -171,6 +171,7 @@ void Feed::update(std::uint64_t commit, bool is_awaited) {
     last_progress_ = world_.mono_now();
     while (samples_.size() > 1 && samples_[1].index <= complete_index_ + 1) samples_.pop_front();
     if (complete_index_ >= last_index_) samples_.clear();
+    if (!sent_) changed_.notify_all();
   }
   if (phase_ <= Phase::joining) return;
   if (state_.session != SessionId{epoch_, sessions_}) session_.cancel();
@@ -282,6 +283,7 @@ asio::awaitable<void> Feed::run(Context in_epoch) {
     phase_ = Phase::away;
     sent_.reset();
     jump_.clear();
+    jumped_to_ = 0;
     wants_.clear();
     parts_.on_change();
     parts_.failures.report({"replicate", target().name()}, followed);
@@ -346,6 +348,7 @@ Task<void> Feed::jump(const Context& context) {
   while (!queue_.empty()) drop_oldest();
   const EpochEnds& history = primary().journal().received();
   before_queue_ = history.end();
+  jumped_to_ = before_queue_.index;
   sent_ = 0;
   wants_.clear();
   const bool is_filling = target().state().is_filling;
@@ -377,8 +380,9 @@ bool Feed::has_room() const {
 Task<void> Feed::send_messages(const Context& context) {
   Result<void> outcome;
   TaskGroup calls(world_.executor());
-  while (context.check() && sent_) {
-    const bool has_entries = !jump_.empty() || *sent_ < queue_.size();
+  // The queue can overflow during a large jump. That jump goes on, so that the next one is small.
+  while (context.check() && (sent_ || complete_index_ < jumped_to_)) {
+    const bool has_entries = !jump_.empty() || (sent_ && *sent_ < queue_.size());
     if (has_room() && (has_entries || news_due_ <= world_.mono_now())) {
       calls.spawn(send(context, next_message(), outcome));
     } else {
@@ -405,8 +409,8 @@ Append Feed::next_message() {
     jump_.pop_front();
     return message;
   }
-  for (Bytes size = 0; size < std::min(kMessageSize, window_ / 2) && *sent_ < queue_.size();
-       ++*sent_) {
+  for (Bytes size = 0;
+       size < std::min(kMessageSize, window_ / 2) && sent_ && *sent_ < queue_.size(); ++*sent_) {
     message.entries.push_back(queue_[*sent_].shipment);
     size += queue_[*sent_].memory;
   }

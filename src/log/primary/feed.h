@@ -167,7 +167,8 @@ class Feed {
   Bytes queued_bytes_ = 0;
   std::optional<std::size_t> sent_;  ///< the number of queued entries; absent: a jump is due
   std::optional<RowMap> changed_during_jump_;
-  std::deque<Shipment> jump_;  ///< the unsent pieces
+  std::deque<Shipment> jump_;    ///< the unsent pieces
+  std::uint64_t jumped_to_ = 0;  ///< in this session
   std::uint64_t messages_ = 0;
   std::size_t in_flight_ = 0;
   Bytes bytes_in_flight_ = 0;

@@ -395,11 +395,12 @@ asio::awaitable<void> Follower::watch_filling(Context context) {
   // As in `gives_up`, any error makes a hole if it lasts while both stores work. The installer has
   // already tried for several seconds.
   const auto is_hole = [&](const auto& refused) {
-    const auto& [error, since, next_attempt, lacks_body] = refused.second;
+    const Installer::Refusal& refusal = refused.second;
+    const Error& error = refusal.error;
     if (error.code() == Code::corrupted || error.reason() == Reason::hole) return true;
-    if (!lacks_body || !may_make_hole(error) || !working_since) return false;
+    if (!refusal.lacks_body || !may_make_hole(error) || !working_since) return false;
     parts_.primary().check_soon();
-    return world_.wall_now() - std::max(since, *working_since) >= 500ms;
+    return world_.wall_now() - std::max(refusal.since, *working_since) >= 500ms;
   };
   for (Duration pause = 10ms; co_await context.sleep(pause);
        pause = std::min<Duration>(2 * pause, 1s)) {

@@ -242,6 +242,7 @@ StoreReport Member::report() const {
     }
   }
   follower_->add_counts(report);
+  report.last_comparison = replica_->journal().notes().last_comparison();
   const format::Scrub& last = replica_->journal().notes().last_scrub();
   report.scrub = {.store = name(),
                   .objects = last.objects(),

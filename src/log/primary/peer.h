@@ -113,6 +113,7 @@ struct StoreReport {
   Bytes bytes = 0;                                ///< of the bodies that have arrived
   ScrubStatus scrub;
   bool reads_locally = false;  ///< see TargetStatus
+  format::Differences last_comparison = {};
 };
 
 /// The calls from a primary, or from a store that is about to be one, to a target.

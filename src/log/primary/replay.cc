@@ -122,6 +122,7 @@ OptionalRow set_aside(const Row& row, const Divergence& divergence) {
   item.set_original_time(write_in(row).time);
   item.set_subkey(fmt::format("{:016x}", item.original_time()));
   *item.mutable_diverged_at() = to_message(divergence.common.end());
+  item.mutable_diverged_at()->set_time(divergence.common.time());
   item.set_awaits_replay(divergence.replays &&
                          (table == format::OBJECT || table == format::DELETED));
   return item;

@@ -43,6 +43,21 @@ std::string reason_of(const log::format::Row& item) {
                             : "another object has replaced this one";
 }
 
+/// Returns true if the key of the set-aside write `item` has been written since the divergence.
+Result<bool> is_superseded(const log::Rows& rows, const log::format::Row& item) {
+  if (!log::is_set_aside(item)) return false;
+  for (const log::format::Table table : {log::format::OBJECT, log::format::DELETED}) {
+    GODWIT_TRY(const log::OptionalRow last, rows.find({table, item.key()}));
+    if (last) return last->time() > item.diverged_at().time();
+  }
+  return false;
+}
+
+/// Returns true if no store has the current version of the refused key.
+bool is_lost(const log::Installer::Refusal& refusal) {
+  return refusal.error.code() == Code::corrupted && refusal.lacks_current;
+}
+
 class LogArchive final : public Archive {
  public:
   explicit LogArchive(log::PrimaryGroup& group) : group_(group) {}
@@ -68,13 +83,14 @@ class LogArchive final : public Archive {
       if (!log::is_set_aside(row)) continue;
       items.back().operation = row.has_body() ? "put" : "delete";
       items.back().written = HybridTime{row.original_time()}.wall();
+      GODWIT_CO_TRY(items.back().is_superseded, co_await has_later_write(context, row));
     }
     for (const log::Member* const member : group_.stores().members()) {
       if (member->replica() == nullptr) continue;
       for (const auto& [key, refusal] : member->replica()->installer().refusals()) {
-        const bool is_lost = refusal.error.code() == Code::corrupted && member->name() == store &&
-                             group_.stores().has_primary();
-        const ReviewKind kind = is_lost ? ReviewKind::removal : ReviewKind::dead_letter;
+        const bool is_removal =
+            is_lost(refusal) && member->name() == store && group_.stores().has_primary();
+        const ReviewKind kind = is_removal ? ReviewKind::removal : ReviewKind::dead_letter;
         items.push_back({.id = fmt::format("{}/{}/{}", to_string(kind), member->name(), key),
                          .kind = kind,
                          .key = key,
@@ -109,17 +125,25 @@ class LogArchive final : public Archive {
       co_return Result<void>();
     }
     if (id.starts_with("removal/") && action == ReviewAction::drop)
-      co_return co_await execute(context, {item.key, std::nullopt}, {}, find);
+      co_return co_await remove_lost_key(context, item.key, find);
     if (!row || action == ReviewAction::retry)
       co_return fail(Code::invalid_argument, fmt::format("cannot {} {}", to_string(action), id));
+    GODWIT_CO_TRY(const bool is_outdated, co_await has_later_write(context, *row));
+    if (action == ReviewAction::restore && is_outdated) {
+      co_return fail(Error(Code::precondition_failed,
+                           fmt::format("'{}' has been written since the failover", item.key))
+                         .with_hint("use --overwrite to replace the newer version"));
+    }
+    // The set-aside write has already replaced an older version once.
+    const bool archives = is_outdated || !log::is_set_aside(*row);
     if (action != ReviewAction::drop && !row->has_body()) {
-      GODWIT_CO_TRY(const Expected current, co_await archive_current(context, item.key));
+      GODWIT_CO_TRY(const Expected current, co_await claim_current(context, item.key, archives));
       GODWIT_CO_CHECK(co_await execute(context, {item.key, std::nullopt}, current, find));
     } else if (action != ReviewAction::drop) {
       const log::RowFinder find_item = [&item](const log::Rows& rows) { return rows.find(item); };
       GODWIT_CO_TRY(const auto object, co_await group_.replica().get(context, find_item));
       WriteParams options{.metadata = object.content.info.metadata};
-      GODWIT_CO_TRY(options.expected, co_await archive_current(context, item.key));
+      GODWIT_CO_TRY(options.expected, co_await claim_current(context, item.key, archives));
       GODWIT_CO_CHECK(co_await put(context, item.key, object.content, options, find));
     }
     co_return co_await group_.replica().write(context, [&item](log::Draft& draft) -> Result<void> {
@@ -199,16 +223,37 @@ class LogArchive final : public Archive {
   }
 
  private:
-  /// Copies the current version of `key` to a review item. Returns the condition for replacing it.
-  Task<Expected> archive_current(const Context& context, const std::string& key) {
+  Task<bool> has_later_write(const Context& context, const log::format::Row& item) {
+    return group_.replica().catalog().read(
+        context, [&item](const log::Rows& rows) { return is_superseded(rows, item); });
+  }
+
+  /// Deletes `key`, unless its current version has a copy.
+  Task<void> remove_lost_key(const Context& context, const std::string& key,
+                             const objects::FindBucket& find) {
+    log::Replica& primary = group_.replica();
+    const log::RowKey name{.key = key};
+    GODWIT_CO_TRY(const log::OptionalRow row, co_await primary.catalog().find(context, name));
+    const auto refusal = primary.installer().refusals().find(key);
+    if (!row || refusal == primary.installer().refusals().end() || !is_lost(refusal->second))
+      co_return fail(Code::not_found, fmt::format("'{}' is not lost", key));
+    co_return co_await execute(context, {key, std::nullopt}, Expected{log::version_of(*row, "")},
+                               find);
+  }
+
+  /// Returns the condition for replacing the current version of `key`. If `archives` is set, first
+  /// copies that version to a review item.
+  Task<Expected> claim_current(const Context& context, const std::string& key, bool archives) {
     const log::RowFinder find = [&key](const log::Rows& rows) { return rows.find({.key = key}); };
     auto current = co_await group_.replica().get(context, find);
     if (replica::is_not_found(current)) co_return Expected();
     if (!current) co_return fail(std::move(current).error());
+    if (!archives) co_return Expected{log::version_of(current->row, "")};
     const ObjectInfo& info = current->content.info;
     const transfer::Incoming incoming{current->content.body.get(), info.size};
     GODWIT_CO_TRY(auto bytes, co_await transfer::prefetch_body(incoming));
     GODWIT_CO_TRY(const auto leader, co_await group_.stores().leader(context));
+    GODWIT_CO_CHECK(leader->check_loss());
     std::vector<log::StagedBody> bodies;
     const Mode mode = group_.stores().policy().mode;
     GODWIT_CO_TRY(auto staged, co_await leader->stage(context, key, info.metadata, bytes, mode,

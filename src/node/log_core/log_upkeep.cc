@@ -90,7 +90,15 @@ class LogUpkeep final : public Upkeep {
         {.level = options.level, .prefix = options.prefix, .progress = options.progress},
         /*repairs=*/false,
         sink};
-    co_return co_await log::compare_target(context, stores_, *target, comparison);
+    RepairReport report = co_await log::compare_target(context, stores_, *target, comparison);
+    const std::vector<TargetStatus> targets = group_.status().targets;
+    const auto status = std::ranges::find(targets, name, &TargetStatus::name);
+    if (status == targets.end() || !status->is_known)
+      co_return fail(Code::unavailable, "the target's position in the primary's log is unknown");
+    report.found.lag = status->lag;
+    // Without the primary, this node has compared its store with the rows that have arrived.
+    if (!stores_.has_primary()) report.found.in_flight += status->tasks;
+    co_return report;
   }
 
   Task<RepairReport> repair(const Context& context, const std::string& name,
@@ -109,8 +117,8 @@ class LogUpkeep final : public Upkeep {
     std::vector<log::Member*> targets = stores_.members();
     if (stores_.has_primary()) targets.erase(targets.begin());
     if (!name.empty()) {
-      GODWIT_CO_TRY(log::Member* const target, stores_.find_target(name));
-      targets = {target};
+      GODWIT_CO_TRY(log::Member* const store, stores_.find(name));
+      targets = {store};
     }
     const ScanReport scanned = co_await scan(context);
     if (scanned.written > 0) co_await stores_.drain(context);
@@ -118,7 +126,8 @@ class LogUpkeep final : public Upkeep {
     for (const log::Member* const target : targets) {
       TargetSync& own = all.targets.emplace_back(target->name());
       own.error = scanned.error;
-      if (!scanned.error) co_await sync_target(context, own, progress);
+      const bool is_primary = stores_.has_primary() && target == &stores_.local();
+      if (!scanned.error && !is_primary) co_await sync_target(context, own, progress);
       all.total += own.total;
       all.replicated += own.replicated;
       all.skipped += own.skipped;
