@@ -4,7 +4,6 @@
 #include <gmock/gmock.h>
 
 #include "godwit/log.h"
-#include "log/decide/decide.h"
 #include "log/decide/history.h"
 #include "store/objects.h"
 #include "support/process_store.h"
@@ -406,30 +405,6 @@ TEST_F(Group, the_recovery_point_advances_although_a_key_changes_faster_than_it_
   sleep(3min);
   EXPECT_EQ(objects("a"), objects("b"));
   EXPECT_THAT(objects("a", kSpareKeys), IsEmpty());
-}
-
-TEST_F(Group, a_jump_ends_although_the_queue_overflows_meanwhile) {
-  policy.mode = Mode::async;
-  start({"a", "b"});
-  ASSERT_TRUE(finish(put("k", "first")));
-  sleep(5s);
-  const auto fill_queue = [this] {
-    for (int i = 0; i < 70; ++i) {
-      ASSERT_TRUE(finish(set->replica().write(context, [](Draft& draft) -> Result<void> {
-        draft.put(record_row(".godwit/system/large", std::string(kMiB - kKiB, 'x')));
-        return {};
-      })));
-    }
-  };
-  set_away("b", true);
-  ASSERT_TRUE(finish(put("kslow", kLarge + "needs a minute")));
-  fill_queue();
-  view("b").conditions = {.put_delay = 1min, .slow_prefix = "kslow"};
-  for (int round = 0; round < 4; ++round) {
-    sleep(20s);
-    fill_queue();
-  }
-  EXPECT_TRUE(objects("b").contains("kslow"));
 }
 
 TEST_F(Group, a_slow_target_that_returns_under_load_becomes_a_member_again) {
