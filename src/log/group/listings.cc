@@ -118,6 +118,10 @@ class RowListing final : public Listing {
       co_return Page();
     const format::Table table = table_of(range_.prefix);
     const bool is_history = range_.prefix.starts_with(kHistoryKeys);
+    std::string_view keys =
+        std::string_view(range_.prefix).substr(is_history ? kHistoryKeys.size() : 0);
+    keys = keys.substr(0, keys.find('\0'));
+    if (freshness_ == Freshness::latest) GODWIT_CO_CHECK(check_confirmed(stores_, keys));
     if (is_history || table == format::OBJECT)
       GODWIT_CO_CHECK(co_await stores_.replica().importer().wait_until_adopted(context));
     const auto query = [&](const CatalogRows& rows) {

@@ -303,9 +303,11 @@ Result<RowFinder> PrimaryGroup::finder_of(const std::string& key) const {
 }
 
 /// Returns the store whose catalog serves a read.
-Task<Member*> PrimaryGroup::source_of(const Context& context, const ReadOptions& options) {
+Task<Member*> PrimaryGroup::source_of(const Context& context, const std::string& key,
+                                      const ReadOptions& options) {
   if (options.from.empty()) {
     GODWIT_CO_CHECK(co_await stores_->await_readable(context));
+    GODWIT_CO_CHECK(check_confirmed(*stores_, catalog::client_key_of(key)));
     co_return &stores_->local();
   }
   const Result<Member*> member = stores_->find(options.from);
@@ -316,9 +318,9 @@ Task<Member*> PrimaryGroup::source_of(const Context& context, const ReadOptions&
   co_return member;
 }
 
-Task<group::ReadResult> PrimaryGroup::read(const Context& context, const RowFinder& find,
-                                           const ReadOptions& options) {
-  GODWIT_CO_TRY(const Member* const source, co_await source_of(context, options));
+Task<group::ReadResult> PrimaryGroup::read(const Context& context, const std::string& key,
+                                           const RowFinder& find, const ReadOptions& options) {
+  GODWIT_CO_TRY(const Member* const source, co_await source_of(context, key, options));
   const std::vector<Peer*> targets =
       options.from.empty() ? router_->targets_for(options) : std::vector<Peer*>();
   const Peer* server = source;
@@ -356,12 +358,12 @@ Task<group::ReadResult> PrimaryGroup::get(const Context& context, const std::str
       replica().installer().has_work_for(key) ||
       options.preference.value_or(options_.read_preference) != ReadPreference::primary;
   if (must_refresh(key, may_miss_change)) GODWIT_CO_CHECK(co_await refresh(context, key));
-  auto object = co_await read(context, find, options);
+  auto object = co_await read(context, key, find, options);
   const bool is_refused = !object && (object.error().code() == Code::not_found ||
                                       object.error().code() == Code::invalid_argument);
   if (is_refused && must_refresh(key, true)) {
     GODWIT_CO_CHECK(co_await refresh(context, key));
-    object = co_await read(context, find, options);
+    object = co_await read(context, key, find, options);
   }
   if (object && catalog::kind_of(key).is_user_data)
     metrics_.read_time.add(world_.mono_now() - begun);
@@ -372,7 +374,7 @@ Task<Head> PrimaryGroup::head(const Context& context, const std::string& key,
                               const ReadOptions& options) {
   GODWIT_CO_TRY(RowFinder find, finder_of(key));
   if (must_refresh(key, true)) GODWIT_CO_CHECK(co_await refresh(context, key));
-  GODWIT_CO_TRY(const Member* const source, co_await source_of(context, options));
+  GODWIT_CO_TRY(const Member* const source, co_await source_of(context, key, options));
   GODWIT_CO_TRY(Replica::Object object, co_await source->replica()->head(context, std::move(find)));
   co_return Head{std::move(object.content.info),
                  version_of(object.row, source->options().replica.region), source->name()};

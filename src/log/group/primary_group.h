@@ -85,9 +85,10 @@ class PrimaryGroup final : public group::GroupInterface {
                                                   transfer::PrefetchedBody& bytes,
                                                   const WriteParams& options,
                                                   std::vector<StagedBody>& bodies);
-  [[nodiscard]] Task<Member*> source_of(const Context& context, const ReadOptions& options);
-  [[nodiscard]] Task<group::ReadResult> read(const Context& context, const RowFinder& find,
-                                             const ReadOptions& options);
+  [[nodiscard]] Task<Member*> source_of(const Context& context, const std::string& key,
+                                        const ReadOptions& options);
+  [[nodiscard]] Task<group::ReadResult> read(const Context& context, const std::string& key,
+                                             const RowFinder& find, const ReadOptions& options);
   [[nodiscard]] Result<RowFinder> finder_of(const std::string& key) const;
   /// Returns true if the log has grown meanwhile.
   asio::awaitable<bool> scan_where_due(const Context& context);

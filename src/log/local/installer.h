@@ -135,7 +135,7 @@ class Installer {
     WallTime since;
     MonoTime next_attempt;
     bool lacks_body = false;     ///< The store has no copy of one of the key's bodies.
-    bool lacks_current = false;  ///< That body is the current one.
+    bool lacks_current = false;  ///< The store has no copy of the current body.
   };
   [[nodiscard]] const std::map<std::string, Refusal>& refusals() const { return refused_; }
   /// Returns true if the last write of a plain object or a spare has found the store full.

@@ -55,6 +55,7 @@ Task<void> Journal::start(const Context& context, const Remainder& remainder) {
   applied_sequence_ = progress.sequence;
   last_sequence_ = std::max(progress.sequence, remainder.last_sequence);
   notes_ = remainder.notes;
+  unconfirmed_ = remainder.unconfirmed;
   std::vector<const format::Entry*> entries;
   for (const Remainder::Piece& piece : remainder.pieces) entries.push_back(&piece.committed.entry);
   GODWIT_CO_TRY(const States stored, co_await named_.look_up(context, entries));
@@ -108,7 +109,10 @@ Result<void> Journal::add(Delivery delivery, const States& stored, State otherwi
     if (body.is_inline()) inline_bodies.push_back({body.body.id(), body.inline_bytes});
     named_.mark_staged(body.body.id(), otherwise);
   }
-  const bool is_complete = !waits_for_earlier(entry) && !is_restoring(entry) &&
+  const bool waits_for_earlier =
+      !incomplete_.empty() && (entry.bucket().empty() || incomplete_buckets_.contains("") ||
+                               incomplete_buckets_.contains(entry.bucket()));
+  const bool is_complete = !waits_for_earlier && !is_restoring(entry) &&
                            std::ranges::none_of(entry.rows(), [this](const format::Row& row) {
                              return named_.status_of(row) == BodyStatus::awaited;
                            });
@@ -130,12 +134,6 @@ Result<void> Journal::add(Delivery delivery, const States& stored, State otherwi
   }
   add_step({place, {&pending}});
   return {};
-}
-
-bool Journal::waits_for_earlier(const format::Entry& entry) const {
-  if (incomplete_.empty()) return false;
-  return entry.bucket().empty() || incomplete_buckets_.contains("") ||
-         incomplete_buckets_.contains(entry.bucket());
 }
 
 void Journal::add_step(Step step) {
@@ -272,12 +270,17 @@ void Journal::notify() {
 }
 
 void Journal::commit(std::uint64_t index) {
+  if (index > 0 && index != kEverything) unconfirmed_.clear();
   if (std::exchange(committed_, index) < index && count_applicable() > 0) has_work_.notify_all();
 }
 
 Task<void> Journal::flush(const Context& context) {
   parts_.run.set_lazy(false);
   advance();
+  visit_unapplied([this](const format::Entry& piece) {
+    add_written_keys(piece, unconfirmed_);
+    return true;
+  });
   commit(kEverything);
   const Result<void> flushed = co_await wait_until(context, [this] { return steps_.empty(); });
   commit(0);

@@ -108,6 +108,10 @@ class Journal {
   void visit_unapplied(const std::function<bool(const format::Entry&)>& visit) const;
   /// Returns the bodies of the unapplied entries. Call `advance` after excusing some.
   [[nodiscard]] NamedBodies& bodies() { return named_; }
+  /// Returns the keys of this store's own writes that a start or a `flush` has applied without a
+  /// known commit. The next commit empties the set.
+  [[nodiscard]] const std::set<std::string>& unconfirmed() const { return unconfirmed_; }
+
   /// Returns why the log or the catalog makes no progress, or null.
   [[nodiscard]] const Error* fault() const;
 
@@ -142,7 +146,6 @@ class Journal {
   [[nodiscard]] Result<void> add(Delivery delivery, const NamedBodies::States& stored,
                                  NamedBodies::State otherwise);
   void enqueue(Place place, format::Entry entry);
-  [[nodiscard]] bool waits_for_earlier(const format::Entry& entry) const;
   void add_step(Step step);
   void on_run_progress();
   void notify();
@@ -162,6 +165,7 @@ class Journal {
   std::deque<Step> steps_;                                 ///< unapplied
   std::size_t secured_steps_ = 0;
   std::uint64_t committed_ = 0;
+  std::set<std::string> unconfirmed_;
   NamedBodies named_{parts_.catalog};
 
   EpochEnds received_;

@@ -210,6 +210,14 @@ class Opening {
     log.remainder =
         entries_after(log.tail, is_kept ? known_.sequence : log.tail.checkpoint.sequence());
     GODWIT_CO_CHECK(co_await apply_complete_entries(log.remainder));
+    // A primary's catalog has applied only commits.
+    const std::uint64_t confirmed = state == CatalogState::contained ? known_.sequence : 0;
+    for (const format::Segment& segment : log.tail.segments) {
+      for (const format::Entry& entry : segment.entries()) {
+        if (entry.sequence() > std::max(confirmed, log.tail.checkpoint.sequence()))
+          add_written_keys(entry, log.remainder.unconfirmed);
+      }
+    }
     GODWIT_CO_CHECK(co_await catalog_.set_user(context_, location(), log.run->id()));
     co_return log;
   }
@@ -240,6 +248,13 @@ class Opening {
 };
 
 }  // namespace
+
+void add_written_keys(const format::Entry& entry, std::set<std::string>& keys) {
+  if (entry.is_received() || entry.kind() > format::Entry::PROTECTION) return;
+  for (const format::Row& row : entry.rows()) {
+    if (row.table() == format::OBJECT || row.table() == format::VERSION) keys.insert(row.key());
+  }
+}
 
 Task<OpenedLog> open_log(const Context& context, LogObjects& objects, Catalog& catalog,
                          bool has_marker, OtherStores* others) {

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <set>
+
 #include <memory>
 
 #include "log/local/catalog.h"
@@ -9,6 +11,9 @@
 
 // Opens a store's log for writing, and applies every complete entry of that log.
 namespace godwit::log {
+
+/// Adds the keys of the versions that `entry` changes, if this store has decided it for a client.
+void add_written_keys(const format::Entry& entry, std::set<std::string>& keys);
 
 /// The origin of the catalog's rows.
 enum class CatalogOrigin : std::uint8_t {
@@ -26,7 +31,8 @@ struct Remainder {
   };
   std::vector<Piece> pieces = {};  ///< from the first incomplete entry on
   format::Notes notes = {};
-  std::uint64_t last_sequence = 0;  ///< also counts an entry that lacks its last piece
+  std::uint64_t last_sequence = 0;         ///< also counts an entry that lacks its last piece
+  std::set<std::string> unconfirmed = {};  ///< see Journal
 };
 
 struct OpenedLog {

@@ -480,6 +480,8 @@ Task<void> Replica::close(const Context& context) {
   co_await resign();
   co_await loops_.join();
   const Duration late = installer_->late_until() - world_.mono_now();
+  // Only this catalog may know the names that a late request can still write.
+  if (late > Duration()) std::ignore = request_scan();  // `close` returns any error.
   const Result<void> closed =
       co_await run_->close(late > Duration() ? world_.wall_now() + late : WallTime());
   co_return finished ? closed : finished;

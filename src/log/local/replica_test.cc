@@ -315,6 +315,26 @@ TEST_F(ReplicaTest, an_install_that_does_not_fit_keeps_no_replaced_spare) {
   EXPECT_THAT(objects(kSpareKeys), ElementsAre(Pair(testing::_, kLarge + "third")));
 }
 
+TEST_F(ReplicaTest, a_process_that_closes_before_its_late_requests_end_leaves_a_scan) {
+  Node& first = start();
+  first.replica->installer().record_failure(Error(Code::timed_out, "lost").with(Outcome::unknown));
+  ASSERT_TRUE(finish(close(first)));
+  ASSERT_TRUE(finish(context.sleep(1h)));
+  ++disk;
+  EXPECT_TRUE(start().replica->is_scan_due());
+}
+
+TEST_F(ReplicaTest, a_start_knows_the_keys_whose_writes_may_not_have_committed) {
+  options.segments_per_checkpoint = 100;
+  Node& first = start();
+  write(first, "k1", Verb::put, "committed");
+  first.replica->journal().commit(0);
+  first.context = context.with_timeout(1s);
+  ASSERT_FALSE(finish(first.write("k2", Verb::put, "in flight")));
+  std::ignore = finish(kill(first));
+  EXPECT_THAT(start().replica->journal().unconfirmed(), ElementsAre("k2"));
+}
+
 TEST_F(ReplicaTest, short_processes_renew_an_old_log) {
   ASSERT_TRUE(finish(close(start())));
   const Objects old = objects(kCheckpointKeys);

@@ -380,7 +380,7 @@ bool Feed::has_room() const {
 Task<void> Feed::send_messages(const Context& context) {
   Result<void> outcome;
   TaskGroup calls(world_.executor());
-  // The queue can overflow during a large jump. That jump goes on, so that the next one is small.
+  // The queue can overflow during a large jump. Finishing the jump keeps the next jump small.
   while (context.check() && (sent_ || complete_index_ < jumped_to_)) {
     const bool has_entries = !jump_.empty() || (sent_ && *sent_ < queue_.size());
     if (has_room() && (has_entries || news_due_ <= world_.mono_now())) {

@@ -16,11 +16,18 @@ namespace {
 using format::Row;
 
 constexpr Duration kMaxTombstoneAge = std::chrono::days(30);
+constexpr Duration kMaxClockSkew = std::chrono::minutes(1);
 constexpr std::size_t kPageSize = 1000;
 const RowKey kHorizon{format::RECORD, ".godwit/system/horizon"};
 
 Write write_in(const Row& row) {
   return {row.original_time() > 0 ? row.original_time() : row.time(), !row.has_body()};
+}
+
+/// Returns true if the clocks of two writers are too inexact to show that `put` follows `removal`.
+bool may_precede(const Row& put, const Row& removal) {
+  return HybridTime{write_in(put).time}.wall() <
+         HybridTime{write_in(removal).time}.wall() + kMaxClockSkew;
 }
 
 Result<Horizon> read_horizon(const Rows& rows) {
@@ -30,9 +37,19 @@ Result<Horizon> read_horizon(const Rows& rows) {
   return fail(Code::corrupted, "the record of the dropped tombstones is unreadable");
 }
 
-/// Makes the write of `item` current. A put that the writer had not seen becomes a review item.
+/// Makes the write of `item` current. A write that its writer had not seen becomes a review item,
+/// unless that write is a delete which was clearly earlier.
 Result<void> apply_write(Draft& draft, KeyHistory& history, const Row& item) {
   const OptionalRow replaced = history.current();
+  if (const OptionalRow& removal = history.tombstone();
+      removal && item.has_body() && may_precede(item, *removal) &&
+      removal->time() > item.diverged_at().time()) {
+    Row kept = review_item(*removal);
+    kept.set_original_time(write_in(*removal).time);
+    kept.set_subkey(fmt::format("{:016x}", kept.original_time()));
+    *kept.mutable_diverged_at() = item.diverged_at();
+    draft.put(std::move(kept));
+  }
   const bool was_seen =
       !replaced || from_message(replaced->changed_at()) <= from_message(item.diverged_at());
   if (item.has_body()) {
@@ -66,7 +83,8 @@ Result<void> decide_replay(Draft& draft, const RowKey& key, bool may_replay) {
   // A bucket can refuse a write, for example one with a lock.
   const bool is_replayed = may_replay && bucket == item->value() && handover == Handover::replay &&
                            apply_write(draft, history, *item);
-  if (is_replayed || (handover == Handover::drop && is_set_aside(*item))) {
+  const bool may_be_later = !item->has_body() && history.current() && may_precede(*last, *item);
+  if (is_replayed || (handover == Handover::drop && is_set_aside(*item) && !may_be_later)) {
     draft.erase(key);
     return {};
   }
@@ -117,6 +135,7 @@ OptionalRow set_aside(const Row& row, const Divergence& divergence) {
   Row item = review_item(row);
   if (table == format::REVIEW) {
     item.set_subkey(row.subkey());
+    item.set_handovers(row.handovers() + 1);
     return item;
   }
   item.set_original_time(write_in(row).time);
@@ -220,7 +239,7 @@ Task<bool> replay_set_aside(const Context& context, Replica& primary, const Poli
     // A backup tool deletes an old backup only because it has written a new one.
     if (arrival != Arrival::arrived || (!item.has_body() && !has_all_bodies)) continue;
     const bool follows_loss = std::ranges::any_of(lost, [&item](const Row* put) {
-      return is_set_aside(*put) &&
+      return is_set_aside(*put) && put->handovers() == item.handovers() &&
              from_message(put->diverged_at()) == from_message(item.diverged_at());
     });
     context.world().mark(item.has_body() ? "a put is replayed" : "a delete is replayed");

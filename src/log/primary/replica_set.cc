@@ -25,6 +25,18 @@ Result<void> check_not_displaced(const std::list<Member>& stores) {
                   .with_hint("let only one process write, and connect the others to it"));
 }
 
+Result<void> check_confirmed(ReplicaSet& stores, std::string_view prefix) {
+  const std::set<std::string>& keys = stores.replica().journal().unconfirmed();
+  if (keys.empty() || stores.policy().mode == Mode::async) return {};
+  const auto key = keys.lower_bound(std::string(prefix));
+  if (key == keys.end() || !key->starts_with(prefix) ||
+      std::ranges::none_of(stores.peers(), &Peer::is_remote))
+    return {};
+  return fail(Error(Code::unavailable,
+                    fmt::format("no target has confirmed the last write of '{}' yet", *key))
+                  .with_hint("bring a target back, or replace it"));
+}
+
 void log_seat(const FailureLog& log, const Peer& store, bool has_seat) {
   if (!has_seat && !store.is_leaving) return;  // The status shows the store as joining.
   log.sink().write(LogLevel::info,

@@ -178,4 +178,8 @@ class ReplicaSet : public Member::Group {
   TaskGroup loops_;
 };
 
+/// Fails with unavailable if a read of the keys with `prefix` could show a write that another node
+/// may still undo. Such a write was in flight when this primary's previous epoch ended.
+[[nodiscard]] Result<void> check_confirmed(ReplicaSet& stores, std::string_view prefix);
+
 }  // namespace godwit::log
