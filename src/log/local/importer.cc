@@ -177,6 +177,8 @@ Task<ExternalChange> Importer::review(const Context& context, const Finding& fin
     // A single store has had an adopted object only under its name, so no version can remain.
     const bool is_adopted = finding.row && !finding.row->body().adopted_etag().empty();
     if (is_adopted && !finding.has_spare && parts_.others == nullptr) history.forget_current();
+    if (version && parts_.others != nullptr)
+      version->set_replaces(std::string(body_id_in(finding.row)));
     GODWIT_CHECK(version ? history.put(*version) : history.remove());
     return {};
   }));

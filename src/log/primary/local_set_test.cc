@@ -178,6 +178,17 @@ INSTANTIATE_TEST_SUITE_P(
                     Conflict{ConflictPolicy::manual, "ab", "b", {{"k", "a"}}},
                     Conflict{ConflictPolicy::merge, "ab", "ab", {}}));
 
+TEST(SetAside, passes_an_import_on_as_another_programs_write_despite_a_proof) {
+  format::Row row;
+  row.set_table(format::OBJECT);
+  row.set_time(1);
+  row.mutable_body()->set_adopted_etag("etag");
+  EXPECT_TRUE(is_set_aside(set_aside(row, {.is_proven = true}).value()));
+  row.set_replaces("id");
+  const format::Row item = set_aside(row, {.is_proven = true}).value();
+  EXPECT_TRUE(item.awaits_replay() && !is_set_aside(item));
+}
+
 TEST_F(Group, another_programs_write_at_a_target_takes_effect_if_it_conflicts_with_none) {
   policy = {.mode = Mode::async, .on_conflict = ConflictPolicy::first_write_wins};
   start({"a", "b"});

@@ -123,7 +123,10 @@ OptionalRow set_aside(const Row& row, const Divergence& divergence) {
   const bool is_write = table == format::DELETED || table == format::REVIEW ||
                         (row.has_body() && table != format::PART);
   // A proof covers only the clients' writes in the group's mode.
-  const bool is_void = divergence.is_proven && table != format::REVIEW && !row.is_weak();
+  const bool is_import =
+      !row.body().adopted_etag().empty() && row.time() > divergence.common.time();
+  const bool is_void =
+      divergence.is_proven && table != format::REVIEW && !row.is_weak() && !is_import;
   if (is_void || !is_write) return std::nullopt;
   // A moved row keeps the body's time, so an older body predates the diverged log.
   if (row.time() <= divergence.common.time()) {
@@ -136,6 +139,10 @@ OptionalRow set_aside(const Row& row, const Divergence& divergence) {
   if (table == format::REVIEW) {
     item.set_subkey(row.subkey());
     item.set_handovers(row.handovers() + 1);
+    return item;
+  }
+  if (divergence.is_proven && table == format::OBJECT && row.has_replaces()) {
+    item.set_awaits_replay(true);  // like another program's write at a target
     return item;
   }
   item.set_original_time(write_in(row).time);
