@@ -25,6 +25,14 @@ Error lost_body() {
       .with_hint("put the object back from a backup, or delete its key");
 }
 
+Error blame_store(Error error) {
+  const Code code = error.code();
+  const bool is_telling = code == Code::corrupted || code == Code::throttled ||
+                          code == Code::timed_out || code == Code::cancelled;
+  if (is_telling || code == Code::unavailable || error.where().store.empty()) return error;
+  return Error(Code::unavailable, error.message()).caused_by(error).at(error.where());
+}
+
 Installer::Installer(World& world, Parts parts, const InstallerOptions& options,
                      MonoTime late_until)
     : world_(world),
@@ -176,7 +184,7 @@ Task<ExternalChange> Installer::inspect(const Context& context, const std::strin
   --inspections_;
   inspected_.erase(inspected);
   if (is_paused_) changed_.notify_all();
-  co_return change;
+  co_return change ? change : fail(blame_store(std::move(change).error()));
 }
 
 std::shared_ptr<void> Installer::pin(const std::string& key, const std::string& id) {

@@ -37,6 +37,9 @@ struct Finding {
 
 /// Returns the error for a body that is nowhere in the store.
 [[nodiscard]] Error lost_body();
+/// Makes sure that a store's refusal of an object does not look like a fault of the client or of
+/// godwit.
+[[nodiscard]] Error blame_store(Error error);
 
 struct InstallerOptions {
   Duration late_write_window = std::chrono::minutes(1);

@@ -22,16 +22,6 @@ Duration late_time(World& world, const Tail& tail, Duration window) {
                               kInstallerHandoverTime + window);
 }
 
-/// Makes sure that a store's refusal of an object does not look like a fault of the client or of
-/// godwit.
-Error blame_store(Error error) {
-  const Code code = error.code();
-  const bool is_telling = code == Code::corrupted || code == Code::throttled ||
-                          code == Code::timed_out || code == Code::cancelled;
-  if (is_telling || code == Code::unavailable || error.where().store.empty()) return error;
-  return Error(Code::unavailable, error.message()).caused_by(error).at(error.where());
-}
-
 /// Opens an inline body, whose segment may not be in the store yet.
 Result<GetResult> open_bytes(const format::Body& body, std::string_view bytes,
                              const std::optional<ByteRange>& range) {

@@ -14,6 +14,7 @@ constexpr Bytes kMessageSize = 256 * kKiB;
 constexpr std::size_t kMaxMessagesInFlight = 32;
 /// How long a commit waits for an entry to travel with.
 constexpr Duration kNewsDelay = 10ms;
+constexpr Duration kDistrust = 2s;
 constexpr Duration kSampleInterval = 100ms;
 constexpr std::size_t kMaxSamples = 10'000;
 /// A target whose lag has once been this short counts as caught up.
@@ -164,6 +165,8 @@ void Feed::update(std::uint64_t commit, bool is_awaited) {
   if (!target().is_available()) presence_.cancel();
   if (phase_ == Phase::away && target().is_available()) changed_.notify_all();
   const FollowerState before = std::exchange(state_, target().state());
+  if (state_.failed_bodies > before.failed_bodies)
+    distrusted_until_ = world_.mono_now() + kDistrust;
   if (state_.fetched != before.fetched || state_.ahead != before.ahead)
     last_progress_ = world_.mono_now();
   if (state_.complete.epoch == epoch_ && state_.complete.index > complete_index_) {
@@ -227,7 +230,7 @@ bool Feed::is_promising() const {
 }
 
 void Feed::distrust() {
-  distrusted_until_ = world_.mono_now() + 2s;
+  distrusted_until_ = world_.mono_now() + kDistrust;
   parts_.on_change();
 }
 

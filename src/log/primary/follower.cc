@@ -46,7 +46,8 @@ FollowerState Follower::state() const {
           .uninstalled = journal().unapplied() + parts_.replica.installer().backlog(),
           .fetched = fetched_,
           .missed_goals = missed_goals_,
-          .is_filling = journal().notes().is_filling()};
+          .is_filling = journal().notes().is_filling(),
+          .failed_bodies = failed_bodies_};
 }
 
 void Follower::add_counts(StoreReport& report) const {
@@ -380,7 +381,11 @@ bool Follower::gives_up(const format::Row& row, const Error& error) {
     if (!store->is_available()) return false;
     if (error.code() != Code::not_found) store->check_soon();
   }
-  return ++failures >= kMaxAttempts && is_committed(row);
+  if (++failures < kMaxAttempts) return false;
+  if (is_committed(row)) return true;
+  ++failed_bodies_;  // With `degrade`, the primary then commits without this target.
+  parts_.on_change();
+  return false;
 }
 
 /// Ends the initial sync once the store has every body that any store has.

@@ -110,6 +110,7 @@ class Follower final : public Target {
   Bytes window_ = kInitialWindow;
   Bytes fetched_ = 0;
   std::uint64_t missed_goals_ = 0;
+  std::uint64_t failed_bodies_ = 0;
   std::uint64_t copies_ = 0;
   Bytes bytes_ = 0;
   catalog::Usage missing_;

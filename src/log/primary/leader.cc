@@ -300,20 +300,21 @@ Task<StagedBody> Leader::stage_at_once(const Context& context, const Destination
                .caused_by(copy.result.error())
                .at(copy.result.error().where());
   };
-  // The log would stall behind an entry whose body too few targets can take. With `degrade`, such
-  // targets are dropped instead.
+  // The whole log would wait while a target fetches the body, or fails to. The members may have
+  // changed meanwhile.
   const auto suffices = [&] {
-    return result->copies.size() >= need.count || policy_.degrades || stop_.token().cancelled();
+    return result->copies.size() >= need.count || stop_.token().cancelled();
   };
   std::ranges::for_each(std::span(copies).subspan(1), count);
-  for (Feed* const feed : need.feeds) {
+  const Need now = policy_.degrades ? voters_.need_of(policy_.mode) : need;
+  for (Feed* const feed : now.feeds) {
     if (suffices() || !feed->is_in_sync() || std::ranges::count(copies, feed, &Copy::feed) > 0)
       continue;
     count({.feed = feed,
            .result = co_await pass_on(context, replica(), *result, to, *feed,
                                       std::bind_front(gives_way, feed))});
   }
-  if (suffices()) co_return result;
+  if (suffices() || policy_.degrades) co_return result;
   co_return fail(std::move(lack).with(Outcome::not_applied));
 }
 

@@ -97,6 +97,7 @@ struct FollowerState {
   Bytes fetched = 0;               ///< grows while bodies arrive
   std::uint64_t missed_goals = 0;  ///< grows when a body of a goal is gone
   bool is_filling = false;
+  std::uint64_t failed_bodies = 0;  ///< grows while an uncommitted body cannot be copied
 };
 
 /// The other facts about a store that the status shows.

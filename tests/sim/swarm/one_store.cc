@@ -65,7 +65,10 @@ asio::awaitable<std::optional<Violation>> OneStore::check_reviews() {
       // A failover also sets deletes and new buckets aside.
       const bool fits =
           item.kind == ReviewKind::set_aside ? each.is_write() : each.request.verb <= Verb::restore;
-      return fits && !each.is_ok() && path_of(each.request) == path;
+      // The delete of a folder's last object first writes the bucket's marker.
+      const bool is_marker =
+          item.kind == ReviewKind::set_aside && path == each.request.bucket + '/';
+      return fits && !each.is_ok() && (is_marker || path_of(each.request) == path);
     };
     if (std::ranges::none_of(client_.history(), is_cause) &&
         (item.kind != ReviewKind::conflict || --leftovers < 0))
