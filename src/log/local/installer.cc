@@ -46,18 +46,23 @@ asio::awaitable<void> Installer::run(Context context) {
   TaskGroup passes(world_.executor());
   passes.spawn(watch_tenure(context));
   MonoTime next_deletion{};
+  // Many deletes take long, and must not delay the installs. The pause lets them share requests.
+  const auto run_deletion = [&]() -> asio::awaitable<void> {
+    parts_.failures.record({"delete replaced data", parts_.store.identity().url},
+                           co_await delete_spares(context));
+    --active_;
+    next_deletion = world_.mono_now() + kRetryPause;
+    has_work_.notify_all();
+    changed_.notify_all();
+  };
   while (context.check()) {
     const bool has_room = active_ < options_.max_concurrent_keys && !is_paused_;
     const MonoTime pass_due = has_room && !queue_.empty() ? queue_.begin()->first : kNoDeadline;
     const MonoTime deletion_due = std::max(next_deletion, parts_.bodies.next_deletion());
     if (deletion_due <= world_.mono_now()) {
-      // The pause lets the deletes share requests.
       ++active_;
-      parts_.failures.record({"delete replaced data", parts_.store.identity().url},
-                             co_await delete_spares(context));
-      --active_;
-      next_deletion = world_.mono_now() + kRetryPause;
-      changed_.notify_all();
+      next_deletion = kNoDeadline;
+      passes.spawn(run_deletion());
     } else if (pass_due <= world_.mono_now()) {
       std::string key = std::move(queue_.extract(queue_.begin()).value().second);
       work_.at(key).due.reset();
