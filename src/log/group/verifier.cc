@@ -222,7 +222,7 @@ class Verifier {
 };
 
 /// Returns the differences that are known after `report`. A comparison clears only the differences
-/// that it could have found.
+/// that the comparison could have found.
 format::Differences remaining(const format::Differences& last, const Comparison& comparison,
                               const RepairReport& report) {
   const VerifyReport& found = report.found;

@@ -20,7 +20,7 @@ Bytes size_of(const format::Layer& layer) {
   return std::reduce(layer.part_sizes().begin(), layer.part_sizes().end());
 }
 
-/// A process may end before its first renewal, so the age of the inherited log counts too.
+/// A process may end before the first renewal, so the age of the inherited log counts too.
 Duration time_until_renewal(World& world, const Tail& tail) {
   constexpr Duration kMaxAge = std::chrono::days(7);
   if (tail.is_fallback) return {};

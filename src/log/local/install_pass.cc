@@ -70,7 +70,7 @@ class Installer::Pass {
       if (ends) co_return co_await finish(facts);
       Result<void> executed = co_await execute_or_refuse(step);
       if (executed) continue;
-      if (executed.error().code() == Code::no_space) {  // The step may need just that room.
+      if (executed.error().code() == Code::no_space) {  // Obsolete spares may hold the room.
         release_obsolete();
         GODWIT_CO_CHECK(co_await save());
       }
@@ -374,7 +374,7 @@ class Installer::Pass {
                                 (!state_.row || has_spare);
     const bool is_missing = current() != nullptr && current()->is_missing();
     const Finding finding{key_, stranger_, state_.row, is_uninstalled, has_spare, is_missing};
-    // The review may wait for an entry that needs a pause, so the pass gives up its turn meanwhile.
+    // The review may wait for an entry that needs a pause, so the pass counts as waiting meanwhile.
     ++installer_.waiting_;
     if (installer_.is_paused_) installer_.changed_.notify_all();
     Result<ExternalChange> change = co_await parts_.review(context_, finding);

@@ -46,7 +46,7 @@ asio::awaitable<void> Installer::run(Context context) {
   TaskGroup passes(world_.executor());
   passes.spawn(watch_tenure(context));
   MonoTime next_deletion{};
-  // Many deletes take long, and must not delay the installs. The pause lets them share requests.
+  // Many deletes take long, and must not delay the installs. The pause batches the deletes.
   const auto run_deletion = [&]() -> asio::awaitable<void> {
     parts_.failures.record({"delete replaced data", parts_.store.identity().url},
                            co_await delete_spares(context));
@@ -110,7 +110,7 @@ asio::awaitable<void> Installer::install(Context context, std::string key) {
     ++work.failures;
     // The catalog may have missed the effect of a request.
     doubt(key);
-    // A copy that does not fit fills the store, so the other writes get most of the time.
+    // A copy that does not fit fills the store, so other writes need a long pause in between.
     const Duration spent =
         next.error().code() == Code::no_space ? world_.mono_now() - begun : Duration();
     set_due(key, work, world_.mono_now() + std::max(kRetryPause, 10 * spent));

@@ -173,7 +173,7 @@ class Installer {
     bool has_store_answered = false;  ///< after the last of those failures
     std::optional<WallTime> refused_since;
     bool is_awaited = false;
-    /// The last pass has ended because the group has not committed a review, which no close awaits.
+    /// The last pass has failed to commit a review. A close does not wait for such a key.
     bool awaits_review = false;
     std::set<std::string> suspects;  ///< the IDs of further bodies to examine
     std::set<std::string> damaged;   ///< those of them that await their repair

@@ -12,7 +12,8 @@
 // Opens a store's log for writing, and applies every complete entry of that log.
 namespace godwit::log {
 
-/// Adds the keys of the versions that `entry` changes, if this store has decided it for a client.
+/// Adds the keys of the versions that `entry` changes, if `entry` is a client's write at this
+/// store.
 void add_written_keys(const format::Entry& entry, std::set<std::string>& keys);
 
 /// The origin of the catalog's rows.

@@ -131,7 +131,7 @@ void Leader::ship(const format::Entry& entry, std::span<StagedBody> bodies) {
     settings_[entry.position().index()] = world_.mono_now();
   progress_.last_shipped = world_.mono_now();
   for (Feed& feed : feeds_) feed.ship(entry, bodies);
-  for (StagedBody& body : bodies) body.copies.clear();  // Their targets have left.
+  for (StagedBody& body : bodies) body.copies.clear();  // The remaining targets have left.
   changed_.notify_all();
 }
 

@@ -37,8 +37,8 @@ Result<Horizon> read_horizon(const Rows& rows) {
   return fail(Code::corrupted, "the record of the dropped tombstones is unreadable");
 }
 
-/// Makes the write of `item` current. A write that its writer had not seen becomes a review item,
-/// unless that write is a delete which was clearly earlier.
+/// Makes the write of `item` current. A concurrent write of the key becomes a review item,
+/// except for a delete that was clearly earlier.
 Result<void> apply_write(Draft& draft, KeyHistory& history, const Row& item) {
   const OptionalRow replaced = history.current();
   if (const OptionalRow& removal = history.tombstone();

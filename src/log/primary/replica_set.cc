@@ -67,7 +67,7 @@ Task<void> ReplicaSet::open_members(const Context& context) {
   GODWIT_CO_CHECK(co_await changed_.wait_until(
       context, [&] { return has_tried_all() || std::ranges::any_of(members_, &Member::is_open); }));
   std::ignore = co_await changed_.wait_until(context.with_timeout(kOpeningPatience), has_tried_all);
-  // A write whose response was lost is worth further attempts.
+  // A lost response does not show that the store is down, so further attempts follow.
   GODWIT_CO_CHECK(co_await changed_.wait_until(context, [this] {
     return std::ranges::any_of(members_, &Member::is_open) || local_->is_down_for({}) ||
            local_->fault()->outcome() != Outcome::unknown;

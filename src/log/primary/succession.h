@@ -85,7 +85,7 @@ struct Appointment {
   bool has_moved = false;
   bool may_lack_commits = false;
   bool is_forced = false;  ///< An operator has accepted any loss.
-  /// The available targets without a seat. They vouch for nothing, but can soon acknowledge writes.
+  /// The available targets without a seat. Such targets can only acknowledge new writes.
   std::size_t newcomers = 0;
 };
 

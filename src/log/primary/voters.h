@@ -61,7 +61,7 @@ class Voters {
 
   /// Returns true if `feed`'s target, which does not count yet, should do so.
   [[nodiscard]] bool may_count(const Feed& feed) const;
-  /// Returns true if `feed`'s target should give up its seat until its initial sync has ended.
+  /// Returns true if `feed`'s target should have no seat until the end of the initial sync.
   [[nodiscard]] bool should_rest(const Feed& feed) const;
   /// Returns true if the mode is satisfied without the target of `feed`, or not even with it.
   [[nodiscard]] bool can_do_without(const Feed& feed) const;

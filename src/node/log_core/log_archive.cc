@@ -134,7 +134,7 @@ class LogArchive final : public Archive {
                            fmt::format("'{}' has been written since the failover", item.key))
                          .with_hint("use --overwrite to replace the newer version"));
     }
-    // The set-aside write has already replaced an older version once.
+    // Keep the current version only if the restored write has never replaced that version.
     const bool archives = is_outdated || !log::is_set_aside(*row);
     if (action != ReviewAction::drop && !row->has_body()) {
       GODWIT_CO_TRY(const Expected current, co_await claim_current(context, item.key, archives));
