@@ -229,6 +229,10 @@ bool Feed::is_promising() const {
          (has_returned || !is_stuck_for(target().options().sync_timeout));
 }
 
+void Feed::require_short_lag() {
+  if (phase_ == Phase::in_sync && lag() > kCaughtUp + 1s) phase_ = Phase::catching_up;
+}
+
 void Feed::distrust() {
   distrusted_until_ = world_.mono_now() + kDistrust;
   parts_.on_change();

@@ -57,6 +57,8 @@ class Feed {
   [[nodiscard]] bool is_staging() const { return uploads_ > 0; }
   /// Ends `is_in_sync` for a moment, because the target has refused a body.
   void distrust();
+  /// Ends `is_in_sync` until the target has caught up again, if its lag has grown beyond a moment.
+  void require_short_lag();
   [[nodiscard]] bool is_distrusted() const { return world_.mono_now() < distrusted_until_; }
 
   [[nodiscard]] Peer& target() const { return parts_.target; }

@@ -144,6 +144,9 @@ void Leader::update() {
                   waiters_ > 0 || !settings_.empty() || voters_.counts_on(feed));
   };
   update_feeds();
+  for (Feed& feed : feeds_) {
+    if (voters_.is_on_trial(feed)) feed.require_short_lag();
+  }
   const std::uint64_t before = progress_.commit;
   advance_commit();
   if (progress_.commit > before) {
@@ -240,24 +243,26 @@ Task<StagedBody> Leader::stage(const Context& context, const std::string& key,
                                bool is_current) {
   GODWIT_CO_CHECK(co_await wait_for_targets(context, mode));
   const Destination to{key, metadata, replica().new_id(key), is_current};
-  const Need need = voters_.need_of(mode);
   // The next leader stages a buffered body again, but can read a stream only from this copy.
   const CancelScope working(context, (bytes.is_whole ? stop_ : uploads_).token());
-  const bool is_alone = need.count == 0 || replica().stager().stays_inline(key, bytes);
+  const bool may_need_target = voters_.need_of(mode).count > 0 ||
+                               (policy_.degrades && policy_.has_members() && mode != Mode::async);
+  const bool is_alone = !may_need_target || replica().stager().stays_inline(key, bytes);
   Result<StagedBody> staged =
       co_await (is_alone ? replica().stage(working.context(), to, bytes)
-                         : stage_at_once(working.context(), to, bytes, need));
+                         : stage_at_once(working.context(), to, bytes, mode));
   co_return !staged && stop_.token().cancelled() ? fail(primary_has_moved()) : std::move(staged);
 }
 
 Task<StagedBody> Leader::stage_at_once(const Context& context, const Destination& to,
-                                       transfer::PrefetchedBody& bytes, const Need& need) {
+                                       transfer::PrefetchedBody& bytes, Mode mode) {
   struct Copy {
     Feed* feed = nullptr;  ///< null for the primary
     std::unique_ptr<Body> stream = {};
     Result<std::shared_ptr<void>> result = {};
   };
   const auto gives_way = [this](const Feed* feed) { return voters_.should_give_way(*feed); };
+  Need need = voters_.need_of(mode);
   std::vector<Copy> copies(1);
   for (Feed* const feed : need.feeds) {
     if (feed->is_in_sync() && !gives_way(feed) && copies.size() <= need.count)
@@ -300,19 +305,27 @@ Task<StagedBody> Leader::stage_at_once(const Context& context, const Destination
                .caused_by(copy.result.error())
                .at(copy.result.error().where());
   };
-  // The whole log would wait while a target fetches the body, or fails to. The members may have
-  // changed meanwhile.
   const auto suffices = [&] {
-    return result->copies.size() >= need.count || stop_.token().cancelled();
+    const auto has_copy = [&](Feed* feed) {
+      return result->copies.contains(feed->target().name());
+    };
+    return count_feeds(need.feeds, has_copy) >= need.count || stop_.token().cancelled();
+  };
+  const auto is_untried = [&copies](Feed* feed) {
+    return feed->is_in_sync() && std::ranges::count(copies, feed, &Copy::feed) == 0;
   };
   std::ranges::for_each(std::span(copies).subspan(1), count);
-  const Need now = policy_.degrades ? voters_.need_of(policy_.mode) : need;
-  for (Feed* const feed : now.feeds) {
-    if (suffices() || !feed->is_in_sync() || std::ranges::count(copies, feed, &Copy::feed) > 0)
-      continue;
-    count({.feed = feed,
-           .result = co_await pass_on(context, replica(), *result, to, *feed,
-                                      std::bind_front(gives_way, feed))});
+  // The whole log would wait while a target fetches the body, or fails to.
+  while (true) {
+    // A failed member is exchanged first. The write itself repeats this wait, and reports its
+    // error.
+    if (policy_.degrades && co_await wait_for_targets(context, mode)) need = voters_.need_of(mode);
+    const auto next = std::ranges::find_if(need.feeds, is_untried);
+    if (suffices() || next == need.feeds.end()) break;
+    Copy& copy = copies.emplace_back(Copy{*next});
+    copy.result = co_await pass_on(context, replica(), *result, to, **next,
+                                   std::bind_front(gives_way, *next));
+    count(copy);
   }
   if (suffices() || policy_.degrades) co_return result;
   co_return fail(std::move(lack).with(Outcome::not_applied));

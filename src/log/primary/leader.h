@@ -133,7 +133,7 @@ class Leader {
                                    const std::string& bucket);
   [[nodiscard]] Task<void> wait_until(const Context& context, std::function<bool()> is_met);
   [[nodiscard]] Task<StagedBody> stage_at_once(const Context& context, const Destination& to,
-                                               transfer::PrefetchedBody& bytes, const Need& need);
+                                               transfer::PrefetchedBody& bytes, Mode mode);
 
   [[nodiscard]] asio::awaitable<void> supervise(Context context);
   [[nodiscard]] asio::awaitable<void> replay(Context context);

@@ -270,6 +270,62 @@ TEST_F(Group, a_slow_target_that_returns_under_load_becomes_a_member_again) {
   EXPECT_THAT(set->current_leader()->record().members(), ElementsAre("b"));
 }
 
+TEST_F(Group, with_degrade_no_write_waits_for_a_new_member_that_lacks_a_slow_body) {
+  policy.degrades = true;
+  start({"a", "b", "c"});
+  sleep(5s);
+  ASSERT_THAT(set->current_leader()->record().members(), ElementsAre("b"));
+  view("b").conditions = {.put_delay = 1h, .slow_prefix = ".godwit/log/"};
+  view("c").conditions = {.put_delay = 100s, .slow_prefix = "k1"};
+  Result<void> slow;
+  tasks.spawn(store_result(put("k1", kLarge + "slow"), slow));
+  sleep(200ms);
+  set_away("b", true);
+  const MonoTime begun = world.mono_now();
+  ASSERT_TRUE(finish(put("k2", "small")));
+  EXPECT_LT(world.mono_now() - begun, 5s);
+  sleep(3min);
+  EXPECT_TRUE(slow);
+  EXPECT_THAT(set->current_leader()->record().members(), ElementsAre("c"));
+}
+
+TEST_F(Group, with_degrade_no_write_waits_for_the_successor_of_a_target_that_fails_an_upload) {
+  policy.degrades = true;
+  start({"a", "b", "c"});
+  sleep(3min);  // A new key's body is then staged under its name.
+  for (const char* const name : {"b", "c"})
+    view(name).conditions = {.put_delay = 20s, .slow_prefix = "k1"};
+  Result<void> slow;
+  tasks.spawn(store_result(put("k1", kLarge + "slow"), slow));
+  sleep(5s);
+  set_away("b", true);
+  sleep(5s);
+  const MonoTime begun = world.mono_now();
+  ASSERT_TRUE(finish(put("k2", "small")));
+  EXPECT_LT(world.mono_now() - begun, 5s);
+  sleep(1min);
+  EXPECT_TRUE(slow);
+}
+
+TEST_F(Group, with_degrade_a_target_that_returns_during_an_upload_gets_the_body_before_the_entry) {
+  policy.degrades = true;
+  start({"a", "b"});
+  sleep(3min);  // A new key's body is then staged under its name.
+  set_away("b", true);
+  ASSERT_TRUE(finish(put("k0", "alone")));
+  view("a").conditions = {.put_delay = 20s, .slow_prefix = "k1"};
+  Result<void> slow;
+  tasks.spawn(store_result(put("k1", kLarge + "slow"), slow));
+  view("b").conditions = {.put_delay = 20s, .slow_prefix = "k1"};
+  sleep(25s);
+  ASSERT_THAT(set->current_leader()->record().members(), ElementsAre("b"));
+  const MonoTime begun = world.mono_now();
+  ASSERT_TRUE(finish(put("k2", "small")));
+  EXPECT_LT(world.mono_now() - begun, 5s);
+  sleep(1min);
+  EXPECT_TRUE(slow);
+}
+
 TEST_F(Group, a_write_fails_after_the_timeout_of_a_target_that_is_healthy_but_takes_no_body) {
   start({"a", "b"});
   ASSERT_TRUE(finish(put("first", "small")));

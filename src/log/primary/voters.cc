@@ -39,6 +39,11 @@ bool Voters::is_member(const std::string& target) const {
       memberships, [&target](const Membership& each) { return has_name(each.members, target); });
 }
 
+bool Voters::is_on_trial(const Feed& feed) const {
+  return policy_.degrades && policy_.has_members() &&
+         !has_name(memberships.front().members, feed.target().name());
+}
+
 std::vector<Feed*> Voters::expected() const {
   std::vector<Feed*> found;
   for (Feed& feed : feeds_) {
@@ -125,6 +130,7 @@ Names Voters::wanted_members() const {
   for (const std::string& name : present) {
     const Feed& feed = feed_of(name);
     const bool has_failed = !feed.is_promising() || feed.is_distrusted() ||
+                            (is_on_trial(feed) && !feed.is_in_sync()) ||
                             (can_exchange && feed.is_stuck_for(kSuspicion));
     if (has_vote(feed) && !feed.target().is_paused() && !(policy_.degrades && has_failed))
       members.push_back(name);

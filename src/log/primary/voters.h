@@ -41,6 +41,9 @@ class Voters {
   [[nodiscard]] bool counts_on(const Feed& feed) const;
   /// Returns true if any of the `memberships` has `target`.
   [[nodiscard]] bool is_member(const std::string& target) const;
+  /// Returns true if `feed`'s target has no committed place among the members, and `degrade` lets
+  /// the writes go on without that target instead of waiting for its backlog.
+  [[nodiscard]] bool is_on_trial(const Feed& feed) const;
   /// Returns the commit index, if the primary is complete up to `own`.
   [[nodiscard]] std::uint64_t find_commit(std::uint64_t own) const;
 
