@@ -7,7 +7,7 @@ set(GODWIT_LIBRARY_LAYERS
   store store_layers store_memory store_escaping store_file store_rocksdb
   store_s3 store_azure store_postgres store_schemes
   store_coding clock crdt catalog coordination transfer
-  replica_format log log_primary replica group log_group log_nodes primary objects repair peers identity gateway
+  replica_format log log_primary replica group log_group log_nodes log_mesh primary objects repair peers identity gateway
   node library)
 set(GODWIT_LAYERS ${GODWIT_LIBRARY_LAYERS}
   config_common daemon_common cli_common config daemon cli

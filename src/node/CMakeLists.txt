@@ -7,12 +7,13 @@ godwit_add_library(node
           interface/callers.cc interface/failover_commands.cc
           session/admin.cc session/objects.cc session/session.cc
           calls/call_server.cc calls/calls.cc calls/combine.cc
-          log_core/log_archive.cc log_core/log_group.cc log_core/log_nodes.cc log_core/log_targets.cc
+          log_core/log_archive.cc log_core/log_group.cc log_core/log_mesh.cc log_core/log_nodes.cc log_core/log_targets.cc
           log_core/log_upkeep.cc
+          log_core/mesh_archive.cc log_core/mesh_upkeep.cc
           core/catalog_home.cc core/drain.cc core/inventory.cc
           core/membership.cc core/offline.cc core/open_group.cc core/parts.cc
           core/read_only_store.cc core/read_sources.cc core/settings.cc core/targets.cc
   DEPS base json world kv kv_postgres http codec store store_schemes store_layers store_coding clock crdt
-       coordination transfer peers group log log_primary log_group log_nodes primary repair objects
+       coordination transfer peers group log log_primary log_group log_nodes log_mesh primary repair objects
   LINK nlohmann_json::nlohmann_json PkgConfig::PROTOBUF
   TESTS calls/call_codec_test.cc calls/combine_test.cc threads/event_pump_test.cc)

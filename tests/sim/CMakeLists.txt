@@ -7,7 +7,7 @@ add_library(godwit_simulation STATIC
 set_source_files_properties(log_core/log_group.cc mover_run.cc primaries_run.cc
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_link_libraries(godwit_simulation PUBLIC
-  godwit_node godwit_log godwit_log_group godwit_log_nodes godwit_sim_world godwit_store_layers godwit_store_memory
+  godwit_node godwit_log godwit_log_group godwit_log_nodes godwit_log_mesh godwit_sim_world godwit_store_layers godwit_store_memory
   godwit_store_file godwit_store_coding godwit_gateway_client tomlplusplus::tomlplusplus)
 target_include_directories(godwit_simulation PUBLIC ${CMAKE_SOURCE_DIR}/tests)
 godwit_use_precompiled(godwit_simulation)

@@ -27,7 +27,7 @@ void set_lock(format::Attributes& attributes, const ObjectLock& lock);
 [[nodiscard]] std::string version_subkey(std::string_view id);
 
 [[nodiscard]] inline Version version_of(const format::Row& row, const std::string& region) {
-  return {kOnlyEpoch, {row.time()}, region};
+  return {kOnlyEpoch, {row.time()}, row.region().empty() ? region : row.region()};
 }
 [[nodiscard]] Bytes size_of(const format::Row& row);
 [[nodiscard]] WallTime modified_of(const format::Row& row);

@@ -29,6 +29,16 @@ Result<OptionalRow> find_older_version(const Rows& rows, const std::string& key,
   return alias ? find_older_version(rows, key, alias->value()) : std::nullopt;
 }
 
+Row retained(Row version, HybridTime time) {
+  format::Attributes& attributes = *version.mutable_attributes();
+  attributes.set_is_versioned(false);
+  if (attributes.replaced() == 0) attributes.set_replaced(time.wall().time_since_epoch().count());
+  attributes.set_destroyed(time.wall().time_since_epoch().count());
+  version.set_table(format::RETAINED);
+  version.set_subkey(version_subkey(attributes.version_id()));
+  return version;
+}
+
 Result<KeyHistory> KeyHistory::load(Draft& draft, const std::string& key) {
   KeyHistory history(draft, key);
   GODWIT_TRY(history.policy_, policy_of(draft.rows, key));
@@ -186,15 +196,8 @@ void KeyHistory::erase_older(const Row& version) {
 }
 
 void KeyHistory::retain(Row version) {
-  if (!draft_.keeps_versions || !version.has_body()) return;
-  format::Attributes& attributes = *version.mutable_attributes();
-  attributes.set_is_versioned(false);
-  if (attributes.replaced() == 0)
-    attributes.set_replaced(draft_.time().wall().time_since_epoch().count());
-  attributes.set_destroyed(draft_.time().wall().time_since_epoch().count());
-  version.set_table(format::RETAINED);
-  version.set_subkey(version_subkey(attributes.version_id()));
-  draft_.put(std::move(version));
+  if (draft_.keeps_versions && version.has_body())
+    draft_.put(retained(std::move(version), draft_.time()));
 }
 
 }  // namespace godwit::log

@@ -12,6 +12,9 @@ namespace godwit::log {
 [[nodiscard]] Result<OptionalRow> find_older_version(const Rows& rows, const std::string& key,
                                                      const std::string& id);
 
+/// Returns the row of RETAINED for `version`, which an entry at `time` destroys.
+[[nodiscard]] format::Row retained(format::Row version, HybridTime time);
+
 /// Changes the versions of one key, by S3's rules. No other code deletes a version, so this class
 /// alone enforces object locks and `keep_versions`.
 ///

@@ -128,10 +128,13 @@ ExternalChange PrimaryGroup::judge_delete() {
 }
 
 void PrimaryGroup::observe(const format::Entry& entry) {
+  if (options_.on_entry) options_.on_entry(entry);
   if (entry.ends_conflict()) {
     ++metrics_.conflicts_detected;
     if (stores_->policy().on_conflict != ConflictPolicy::manual) ++metrics_.conflicts_resolved;
-    events_.emit({.type = EventType::conflict_detected, .key = entry.rows(0).key()});
+    events_.emit({.type = EventType::conflict_detected,
+                  .target = stores_->local().name(),
+                  .key = entry.rows(0).key()});
   }
   for (const format::Row& row : entry.rows()) {
     if (row.table() == format::RECORD) journal_.add(row.key());
@@ -142,6 +145,7 @@ void PrimaryGroup::observe(const format::Entry& entry) {
 }
 
 void PrimaryGroup::on_epoch() {
+  if (options_.on_epoch) options_.on_epoch();
   journal_.restart();
   outbox_->restart();
   are_reviews_counted_ = false;
@@ -181,7 +185,7 @@ Task<Receipt> PrimaryGroup::apply(const Context& context, const std::string& key
 
 Task<Receipt> PrimaryGroup::apply(const Context& context, const std::string& key,
                                   const replica::Operation& operation, const WriteParams& options,
-                                  ClientStream& stream) {
+                                  ClientStream& stream, Decision amend) {
   const MonoTime begun = world_.mono_now();
   GODWIT_CO_CHECK(check_write(key, options));
   if (is_part_of_completion(key, operation)) co_return Receipt();
@@ -194,7 +198,8 @@ Task<Receipt> PrimaryGroup::apply(const Context& context, const std::string& key
   }
   while (true) {
     GODWIT_CO_TRY(const std::shared_ptr<Leader> leader, co_await stores_->leader(context));
-    Result<Receipt> receipt = co_await write(context, *leader, key, operation, options, stream);
+    Result<Receipt> receipt =
+        co_await write(context, *leader, key, operation, options, stream, amend);
     if (receipt && catalog::kind_of(key).is_user_data) {
       ++metrics_.writes_to_primary;
       metrics_.write_time.add(world_.mono_now() - begun);
@@ -207,7 +212,7 @@ Task<Receipt> PrimaryGroup::apply(const Context& context, const std::string& key
 
 Task<Receipt> PrimaryGroup::write(const Context& context, Leader& leader, const std::string& key,
                                   const replica::Operation& operation, const WriteParams& options,
-                                  ClientStream& stream) {
+                                  ClientStream& stream, const Decision& amend) {
   group::Subscriptions subscriptions;
   if (!options.subscriptions.empty() && !unpack(options.subscriptions, subscriptions))
     co_return fail(Code::invalid_argument, "the subscriptions of the write are malformed");
@@ -225,6 +230,7 @@ Task<Receipt> PrimaryGroup::write(const Context& context, Leader& leader, const 
   Receipt receipt;
   const auto decision = [&](Draft& draft) -> Result<void> {
     GODWIT_TRY(receipt, decide(draft, request));
+    if (amend) GODWIT_CHECK(amend(draft));
     const Result<void> admitted = leader.check_loss();
     if (admitted) return admitted;
     GODWIT_TRY(const bool is_at_risk,

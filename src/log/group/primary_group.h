@@ -19,6 +19,9 @@ struct GroupOptions {
   bool waits_for_installs = false;
   Duration keep_versions{};
   Duration review_retention{};
+  /// See ReplicaSet::Observers.
+  std::function<void(const format::Entry&)> on_entry = {};
+  std::function<void()> on_epoch = {};
 };
 
 /// Serves the clients of a group whose primary is a store of this process. In a process without the
@@ -37,10 +40,11 @@ class PrimaryGroup final : public group::GroupInterface {
 
   Task<Receipt> apply(const Context& context, const std::string& key, replica::Operation operation,
                       const WriteParams& options) override;
-  /// Like `apply`, for a caller that may repeat the operation at another node.
+  /// Like `apply`, for a caller that may repeat the operation elsewhere. `amend` completes the
+  /// entry.
   [[nodiscard]] Task<Receipt> apply(const Context& context, const std::string& key,
                                     const replica::Operation& operation, const WriteParams& options,
-                                    ClientStream& stream);
+                                    ClientStream& stream, Decision amend = {});
   Task<group::ReadResult> get(const Context& context, const std::string& key,
                               const ReadOptions& options) override;
   Task<Head> head(const Context& context, const std::string& key,
@@ -79,7 +83,7 @@ class PrimaryGroup final : public group::GroupInterface {
   void on_move(const MoveReport& move);
   [[nodiscard]] Task<Receipt> write(const Context& context, Leader& leader, const std::string& key,
                                     const replica::Operation& operation, const WriteParams& options,
-                                    ClientStream& stream);
+                                    ClientStream& stream, const Decision& amend);
   [[nodiscard]] Task<format::Row> prepare_content(const Context& context, Leader& leader,
                                                   const std::string& key,
                                                   transfer::PrefetchedBody& bytes,

@@ -22,7 +22,8 @@ enum class Verdict : std::uint8_t {
   disputed  ///< Two copies without checksums differ, so either may be the damaged one.
 };
 
-constexpr std::array kOlderTables{format::VERSION, format::RETAINED, format::REVIEW};
+constexpr std::array kOlderTables{format::VERSION, format::RETAINED, format::REVIEW,
+                                  format::SIBLING};
 
 class Verifier {
  public:

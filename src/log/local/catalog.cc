@@ -464,7 +464,7 @@ Task<std::optional<format::Body>> Catalog::content_of(const Context& context,
       return kv::WalkStep{.stops = found.has_value()};
     };
     for (const format::Table table :
-         {format::OBJECT, format::VERSION, format::RETAINED, format::REVIEW}) {
+         {format::OBJECT, format::VERSION, format::RETAINED, format::REVIEW, format::SIBLING}) {
       if (!found) GODWIT_CHECK(rows.walk(table, body.key() + '\0', "", take));
     }
     return found;

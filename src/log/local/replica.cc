@@ -50,6 +50,7 @@ Replica::Replica(World& world, Resources resources, const ReplicaOptions& option
 
 Task<std::unique_ptr<Replica>> Replica::open(const Context& context, Resources resources,
                                              const ReplicaOptions& options) {
+  if (options.merged_stores != nullptr) resources.others = options.merged_stores;
   Store& store = resources.store;
   if (MountPoint* const mount = store.mount_point()) {
     // The empty mount point of an unmounted disk must not look like a store without its log.
@@ -105,8 +106,10 @@ Task<void> Replica::assemble(const Context& context, const OpenedLog& log) {
   journal_.emplace(
       Journal::Parts{*run_, catalog_, *bodies_, *installer_, [this] { checkpointer_->notify(); }});
   GODWIT_CO_CHECK(co_await journal_->start(context, log.remainder));
-  sequencer_.emplace(world_, Sequencer::Parts{*run_, catalog_, *journal_},
-                     Sequencer::Options{options_.keeps_versions, resources_.others != nullptr});
+  sequencer_.emplace(
+      world_, Sequencer::Parts{*run_, catalog_, *journal_},
+      Sequencer::Options{options_.keeps_versions, resources_.others != options_.merged_stores,
+                         options_.amend});
   importer_.emplace(
       world_,
       Importer::Parts{store, catalog_, *journal_, *sequencer_, *installer_, resources_.others},

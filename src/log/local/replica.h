@@ -28,6 +28,9 @@ struct ReplicaOptions {
   Bytes reserve_size = kMiB;  ///< see LogObjects::keep_reserve
   /// Writes wait while more keys than this are not installed.
   std::size_t max_backlog = 10'000;
+  // A store that keeps its own log, and merges the changes of other stores, has these two fields.
+  OtherStores* merged_stores = nullptr;  ///< supply bodies; must outlive the replica
+  Decision amend = {};                   ///< see Sequencer::Options
 };
 
 /// Selects the row to read. Must be pure: it may run twice, on any thread.

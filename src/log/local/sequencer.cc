@@ -147,6 +147,7 @@ void Sequencer::decide(const CatalogRows& stored, std::span<Write* const>& write
     *draft.entry.mutable_position() = to_message({last.epoch, last.index + 1});
     draft.entry.set_time(write.time.value);
     Result<void> decided = write.decision(draft);
+    if (decided && options_.amend) decided = options_.amend(draft);
     if (stored.has_missed()) return;
     if (decided && draft.entry.ByteSizeLong() > kMaxEntrySize)
       decided = fail(Code::limit_exceeded, "the write changes too many rows");

@@ -29,14 +29,15 @@ class Sequencer {
   /// Learns of each entry just before its append, with the bodies that were staged for it.
   using Listener = std::function<void(const format::Entry&, std::span<StagedBody>)>;
 
-  /// See Draft.
+  /// See Draft for the flags.
   struct Options {
     bool keeps_versions = false;
     bool keeps_tombstones = false;
+    Decision amend = {};  ///< completes each entry after its own decision
   };
 
   Sequencer(World& world, Parts parts, Options options)
-      : world_(world), parts_(parts), options_(options), decided_(world.executor()) {}
+      : world_(world), parts_(parts), options_(std::move(options)), decided_(world.executor()) {}
 
   /// Makes this store the primary. REQUIRES: the journal has no unapplied entry.
   void begin_epoch(const Epoch& epoch, Listener listener);

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include "base/checksum.h"
+#include "log/nodes/download.h"
 #include "transfer/attributes.h"
 
 namespace godwit::log {
@@ -117,7 +118,7 @@ class NodeServer::Call {
   }
 
   /// Runs a handler, which takes the arguments and fills the value. A handler that sends an object
-  /// calls `prepare_download`.
+  /// prepares `download_`.
   template <auto handler, bool sends_object = false>
   static Task<void> serve(Call& call) {
     using Types = Signature<decltype(handler)>;
@@ -131,35 +132,12 @@ class NodeServer::Call {
     };
     if constexpr (sends_object) {
       GODWIT_CO_TRY(std::string reply, co_await execute());
-      co_return co_await call.send_download(std::move(reply));
+      co_return co_await call.download_.send(call.exchange_, std::move(reply));
     } else {
       co_await http::serve_call(call.server_.world_, call.exchange_, execute(),
                                 &call.body_.is_reading);
       co_return Result<void>();
     }
-  }
-
-  /// Reads the first bytes of `object`, so that the reply can report a damaged small body.
-  Task<void> prepare_download(GetResult object, const std::optional<ByteRange>& range) {
-    GODWIT_CO_TRY(const ByteRange part, resolve_range({.range = range}, object.info.size));
-    GODWIT_CO_TRY(first_bytes_,
-                  co_await read_up_to(*object.body, "", std::min(part.size, 64 * kKiB)));
-    download_size_ = part.size;
-    download_ = std::move(object.body);
-    co_return Result<void>();
-  }
-
-  Task<void> send_download(std::string reply) {
-    const std::string frame = codec::Frame{.payload = std::move(reply)}.bytes();
-    if (first_bytes_.size() == download_size_) {
-      http::ServerResponse response{.body = frame + first_bytes_};
-      co_return co_await exchange_.respond(std::move(response));
-    }
-    const http::ResponseLength length{frame.size() + download_size_};
-    GODWIT_CO_CHECK(co_await exchange_.begin({}, length));
-    const std::string head = frame + first_bytes_;
-    GODWIT_CO_CHECK(co_await exchange_.send(as_bytes(head)));
-    co_return co_await http::send_to_end(exchange_, *download_, download_size_ + 1);
   }
 
   // The calls between stores.
@@ -224,7 +202,7 @@ class NodeServer::Call {
     GODWIT_CO_TRY(GetResult object,
                   co_await stores_.local().open_body(context_, query.body, query.range));
     info = object.info;
-    co_return co_await prepare_download(std::move(object), query.range);
+    co_return co_await download_.prepare(std::move(object), query.range);
   }
 
   Task<void> extend(http::PermitExtension& extension, Nothing& /*value*/) {
@@ -294,7 +272,7 @@ class NodeServer::Call {
     const auto open = [&](const Context& /*context*/) { return own_.get(context_, key, options); };
     GODWIT_CO_CHECK(co_await in_epoch(call, read, open));
     head = {read.object.info, std::move(read.version), std::move(read.from)};
-    co_return co_await prepare_download(std::move(read.object), options.range);
+    co_return co_await download_.prepare(std::move(read.object), options.range);
   }
 
   Task<void> head(Forwarded<ReadCall>& call, Head& head) {
@@ -371,9 +349,7 @@ class NodeServer::Call {
   std::string arguments_;
   Sender sender_;
   RemoteNode* caller_ = nullptr;
-  std::unique_ptr<Body> download_;
-  std::string first_bytes_;  ///< that have been read from `download_`
-  Bytes download_size_ = 0;
+  OutgoingDownload download_;
 };
 
 asio::awaitable<void> NodeServer::answer(http::Exchange& exchange) {

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include "base/described.h"
+#include "log/nodes/download.h"
 #include "transfer/verified_body.h"
 #include "world/trace.h"
 
@@ -14,23 +15,6 @@ using namespace std::chrono_literals;
 /// A node that sends no reply for this long counts as unreachable.
 constexpr Duration kSilenceUntilAway = 2s;
 constexpr Duration kUrgentHeartbeatInterval = 50ms;
-
-/// The bytes that follow a reply. Keeps the call's cancellation in force.
-class Download final : public Body {
- public:
-  Download(std::unique_ptr<CancelScope> scope, std::unique_ptr<Body> bytes)
-      : scope_(std::move(scope)), bytes_(std::move(bytes)) {}
-
-  /// The transport takes every POST for a write.
-  Task<std::size_t> read(MutableByteSpan into) override {
-    Result<std::size_t> count = co_await bytes_->read(into);
-    co_return count ? count : fail(std::move(count).error().with(Outcome::not_applied));
-  }
-
- private:
-  const std::unique_ptr<CancelScope> scope_;
-  const std::unique_ptr<Body> bytes_;
-};
 
 Upload upload_of(const transfer::PrefetchedBody& bytes) {
   const transfer::Incoming& rest = bytes.rest;
@@ -48,11 +32,12 @@ Error explain(const Peer& node, const Context& context, Error error) {
       .with(error.outcome());
 }
 
-/// Returns the first setting that differs. A node omits a setting that no longer matters.
-std::optional<Error> find_mismatch(const Heartbeat& own, const Heartbeat& other) {
-  for (const auto& [key, value] : own.settings) {
-    const auto theirs = other.settings.find(key);
-    if (theirs == other.settings.end() || theirs->second == value) continue;
+}  // namespace
+
+std::optional<Error> find_mismatch(const SharedSettings& own, const SharedSettings& other) {
+  for (const auto& [key, value] : own) {
+    const auto theirs = other.find(key);
+    if (theirs == other.end() || theirs->second == value) continue;
     return Error(Code::invalid_argument,
                  fmt::format("the nodes have different settings: {} is '{}' here, and '{}' there",
                              key, value, theirs->second))
@@ -60,8 +45,6 @@ std::optional<Error> find_mismatch(const Heartbeat& own, const Heartbeat& other)
   }
   return std::nullopt;
 }
-
-}  // namespace
 
 /// The permit of one call to the node (http/permits.h).
 class RemoteNode::Permitted {
@@ -215,7 +198,7 @@ Result<void> RemoteNode::hear(const Sender& sender) {
 }
 
 Result<void> RemoteNode::hear(const Sender& sender, Heartbeat heartbeat, bool is_request) {
-  mismatch_ = find_mismatch(self_.heartbeat(), heartbeat);
+  mismatch_ = find_mismatch(self_.heartbeat().settings, heartbeat.settings);
   Result<void> heard = hear(sender);
   if (mismatch_) heard = fail(*mismatch_);
   if (is_request && heard) contact_.called = world_.mono_now();
@@ -299,7 +282,7 @@ RemoteNode::Answer<std::pair<T, std::unique_ptr<Body>>> RemoteNode::download(
   Result<http::Response> response = co_await client.begin(scope->context(), name, request);
   if (!response)
     co_return fail(explain(*this, context, std::move(response).error()).with(Outcome::not_applied));
-  auto bytes = std::make_unique<Download>(std::move(scope), std::move(response->body));
+  auto bytes = std::make_unique<IncomingDownload>(std::move(scope), std::move(response->body));
   GODWIT_CO_TRY(const codec::Frame frame,
                 co_await codec::Frame::read_from(*bytes, codec::kMaxFrameSize));
   GODWIT_CO_TRY(Reply<T> reply, codec::decode<Reply<T>>(frame.payload));

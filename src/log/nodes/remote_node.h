@@ -12,6 +12,13 @@ inline constexpr Duration kSilenceUntilDead = 3 * kHeartbeatInterval;
 /// Returns the timeout with which another node responds before the deadline of `context`.
 [[nodiscard]] Duration forwarded_timeout(const Context& context);
 
+/// The settings that must be equal on all nodes, by their keys in the config.
+using SharedSettings = std::map<std::string, std::string>;
+
+/// Returns the first setting that differs. A node omits a setting that no longer matters.
+[[nodiscard]] std::optional<Error> find_mismatch(const SharedSettings& own,
+                                                 const SharedSettings& other);
+
 class RemoteNode;
 
 /// This node, from the view of its links. Thread safety: engine executor only.

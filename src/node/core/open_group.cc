@@ -165,8 +165,8 @@ class CoreGroup final : public OpenGroup {
 
 /// Returns true if a test has selected the log, and the log can serve the group already.
 bool runs_on_log(const GroupConfig& config, const GroupResources& resources) {
-  return config.topology == Topology::primary_replica &&
-         (config.remote_stores().empty() || has_one_store_per_node(config)) &&
+  return (config.topology != Topology::primary_replica || config.remote_stores().empty() ||
+          has_one_store_per_node(config)) &&
          resources.hosting.shard.count == 1 && resources.hosting.tenure == nullptr &&
          resources.hosting.owners == nullptr &&
          read_test_hook(resources.world, TestHook::core) == "log";
@@ -210,12 +210,15 @@ Task<std::unique_ptr<OpenGroup>> open_on_log(const Context& context, const Group
     GODWIT_CO_TRY(setup.tuning.pause_after_loss, parse_duration(*pause));
   }
   if (!config.remote_stores().empty()) {
-    GODWIT_CO_TRY(Coordinator* const coordinator, co_await resources.open_coordinator());
+    Coordinator* coordinator = nullptr;
+    if (config.topology == Topology::primary_replica) {
+      GODWIT_CO_TRY(coordinator, co_await resources.open_coordinator());
+    }
     GODWIT_CO_TRY(auto port, peers::port_options_of(config.nodes, resources.log));
     // Each site may reach the same service at another address.
     std::string shared = config.etcd.endpoints.empty() ? "" : "etcd, below " + config.etcd.prefix;
     if (plan.witness) shared = without_options(plan.witness->spec.to_url());
-    setup.nodes.emplace(*coordinator, std::move(shared),
+    setup.nodes.emplace(coordinator, std::move(shared),
                         log::Transports{resources.to_nodes, resources.for_forwarding},
                         resources.hosting.listen, std::move(port));
   }

@@ -76,6 +76,7 @@ class LogArchive final : public Archive {
                        .kind = kind,
                        .key = row.key(),
                        .store = store,
+                       .region = row.region(),
                        .reason = reason_of(row),
                        .size = log::size_of(row),
                        .written = log::modified_of(row),

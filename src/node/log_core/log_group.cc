@@ -3,6 +3,7 @@
 #include "crdt/merge.h"
 #include "node/interface/failover_commands.h"
 #include "node/log_core/log_archive.h"
+#include "node/log_core/log_mesh.h"
 #include "node/log_core/log_targets.h"
 #include "node/log_core/log_upkeep.h"
 
@@ -117,16 +118,10 @@ Result<log::GroupOptions> options_of(const GroupConfig& config, const LogTuning&
       return std::move(merged.body);
     };
   }
-  const bool keeps_losers = config.conflict_resolution == ConflictPolicy::manual;
-  return log::GroupOptions{
-      .stores = {policy, config.failover, config.max_staleness},
-      .read_preference = config.read_preference,
-      .region = config.region,
-      .detection = config.detection,
-      // Only a daemon sheds overload.
-      .waits_for_installs = !config.sheds_overload || config.detection.others_write,
-      .keep_versions = config.keep_versions,
-      .review_retention = keeps_losers ? Duration() : config.conflict_retention};
+  log::GroupOptions options = group_options_of(config);
+  options.stores = {policy, config.failover, config.max_staleness};
+  options.read_preference = config.read_preference;
+  return options;
 }
 
 class LogGroup final : public OpenGroup {
@@ -226,6 +221,8 @@ class LogGroup final : public OpenGroup {
 
 Task<std::unique_ptr<OpenGroup>> open_log_group(const Context& context, const GroupConfig& config,
                                                 LogGroupSetup setup) {
+  if (config.topology != Topology::primary_replica)
+    co_return co_await open_mesh(context, config, std::move(setup));
   auto group = std::make_unique<LogGroup>(context.world(), config, std::move(setup));
   const Result<void> opened = co_await group->open(context);
   if (opened) co_return std::move(group);

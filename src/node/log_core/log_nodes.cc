@@ -45,26 +45,38 @@ bool has_one_store_per_node(const GroupConfig& config) {
   return nodes.size() > 1 && nodes.size() == config.stores.size();
 }
 
-Result<log::Cluster> cluster_of(const GroupConfig& config, const NodesSetup& setup) {
-  log::Cluster cluster{.config = {.settings = shared_settings(config, setup.shared_coordinator)},
-                       .coordinator = setup.coordinator,
-                       .is_shared = !setup.shared_coordinator.empty(),
-                       .transports = setup.transports};
+Result<std::vector<log::NodeAddress>> addresses_of(const GroupConfig& config) {
+  std::vector<log::NodeAddress> addresses;
   const NodeLink& link = config.nodes;
   std::optional<http::TlsOptions> tls;
   if (!link.client_ca_file.empty())
     tls = {.certificate_file = link.certificate_file, .key_file = link.key_file};
   for (const StoreConfig& store : by_priority(config)) {
-    cluster.config.stores.push_back(store.name);
     if (store.node.empty()) continue;
     GODWIT_TRY(const http::Url url, http::parse_url(store.node));
     const std::string base = url.target.substr(0, url.target.find_last_not_of('/') + 1);
-    cluster.config.others.push_back(
+    addresses.push_back(
         {member_options_of(config, store),
          {.endpoint = url.endpoint, .token = link.token, .tls = tls, .protocols = log::kProtocols},
          base + path_of_calls(config, store.name)});
   }
+  return addresses;
+}
+
+Result<log::Cluster> cluster_of(const GroupConfig& config, const NodesSetup& setup) {
+  log::Cluster cluster{.config = {.settings = shared_settings(config, setup.shared_coordinator)},
+                       .coordinator = *setup.coordinator,
+                       .is_shared = !setup.shared_coordinator.empty(),
+                       .transports = setup.transports};
+  for (const StoreConfig& store : by_priority(config)) cluster.config.stores.push_back(store.name);
+  GODWIT_TRY(cluster.config.others, addresses_of(config));
   return cluster;
+}
+
+Result<void> renew_certificate(http::Server& server, const NodeLink& link) {
+  if (link.certificate_file.empty()) return {};
+  return server.renew_certificate(
+      {.certificate_file = link.certificate_file, .key_file = link.key_file});
 }
 
 LogNodes::LogNodes(log::PrimaryGroup& own, log::NodeSet& stores, const GroupConfig& config)
@@ -97,10 +109,7 @@ std::vector<NodeVersion> LogNodes::versions() const {
 }
 
 Result<void> LogNodes::renew(const NodeLink& link) {
-  if (!link.certificate_file.empty()) {
-    GODWIT_CHECK(server_->renew_certificate(
-        {.certificate_file = link.certificate_file, .key_file = link.key_file}));
-  }
+  GODWIT_CHECK(renew_certificate(*server_, link));
   calls_.set_token(link.token);
   stores_.set_token(link.token);
   return {};

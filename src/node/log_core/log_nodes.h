@@ -8,7 +8,7 @@ namespace godwit::node {
 
 /// Everything that a group needs for its other nodes. All references must outlive the group.
 struct NodesSetup {
-  Coordinator& coordinator;
+  Coordinator* coordinator = nullptr;  ///< null without a primary
   /// Is equal on all nodes, if they have etcd or a witness. Otherwise empty.
   std::string shared_coordinator;
   log::Transports transports;
@@ -22,7 +22,13 @@ struct NodesSetup {
 /// Returns true if `config` has several nodes, and each one serves one store.
 [[nodiscard]] bool has_one_store_per_node(const GroupConfig& config);
 
-/// Errors: invalid_argument for the URL of a node.
+/// Returns the addresses of the other nodes' stores. Errors: invalid_argument for a URL.
+[[nodiscard]] Result<std::vector<log::NodeAddress>> addresses_of(const GroupConfig& config);
+
+/// Makes `server` use the certificate of `link`, if that has one. Errors: those of the files.
+[[nodiscard]] Result<void> renew_certificate(http::Server& server, const NodeLink& link);
+
+/// Errors: those of `addresses_of`.
 [[nodiscard]] Result<log::Cluster> cluster_of(const GroupConfig& config, const NodesSetup& setup);
 
 /// The part of an open group that exists only with several nodes.

@@ -111,7 +111,8 @@ log::MemberOptions member_options_of(const GroupConfig& config, const StoreConfi
                   .store = store.name,
                   .region = store.region,
                   .installer = {.late_write_window = config.late_write_window,
-                                .submits_changes = submits_changes}},
+                                .submits_changes = submits_changes &&
+                                                   config.topology == Topology::primary_replica}},
       .is_read_replica = store.is_read_replica,
       .priority = store.priority,
       .workers = store.workers,
@@ -121,6 +122,17 @@ log::MemberOptions member_options_of(const GroupConfig& config, const StoreConfi
       .bandwidth = transfer::BandwidthTimetable::parse(store.bandwidth)
                        .value_or(transfer::BandwidthTimetable()),
       .tighten_bucket = objects::without_revoked_access};
+}
+
+log::GroupOptions group_options_of(const GroupConfig& config) {
+  const bool keeps_losers = config.conflict_resolution == ConflictPolicy::manual;
+  return {.stores = {},
+          .region = config.region,
+          .detection = config.detection,
+          // Only a daemon sheds overload.
+          .waits_for_installs = !config.sheds_overload || config.detection.others_write,
+          .keep_versions = config.keep_versions,
+          .review_retention = keeps_losers ? Duration() : config.conflict_retention};
 }
 
 Task<log::ReplicaSet::Setup> LogStores::open(const Context& context, const StoreConfig& store,

@@ -9,6 +9,9 @@ namespace godwit::node {
 [[nodiscard]] log::MemberOptions member_options_of(const GroupConfig& config,
                                                    const StoreConfig& store);
 
+/// Returns the options that do not depend on the topology.
+[[nodiscard]] log::GroupOptions group_options_of(const GroupConfig& config);
+
 /// Opens and owns the stores of this process and their catalogs.
 class LogStores {
  public:

@@ -1,4 +1,4 @@
-#include "node/log_core/log_group.h"
+#include "node/log_core/log_mesh.h"
 
 #include <utility>
 
@@ -40,6 +40,7 @@ class SimLogGroup final : public SimGroup {
   Task<void> close() override { return group_->close(); }
 
   const GroupState* state() const override {
+    if (dynamic_cast<mesh::MeshGroup*>(&group_->objects()) != nullptr) return nullptr;
     if (log::NodeSet* const nodes = node_set()) return &nodes->roles().state();
     log::ReplicaSet& stores = dynamic_cast<log::PrimaryGroup&>(group_->objects()).stores();
     if (const log::Leader* const leader = stores.current_leader()) {
@@ -93,12 +94,12 @@ Task<std::unique_ptr<SimGroup>> open_log_group(const Context& context, GroupSetu
   parts.tuning.pause_after_loss = tuning.pause_after_loss;
   parts.tuning.reserve_size = kKiB;
   if (!setup.config.remote_stores().empty()) {
-    parts.nodes.emplace(*setup.coordinator, setup.has_shared_coordinator ? "etcd" : "",
+    parts.nodes.emplace(setup.coordinator, setup.has_shared_coordinator ? "etcd" : "",
                         log::Transports{setup.to_nodes, setup.to_nodes}, setup.hosting.listen,
                         http::ServerOptions());
     constexpr std::array kPreferences{ReadPreference::primary, ReadPreference::nearest,
                                       ReadPreference::secondary};
-    if (setup.varies_read_preference)
+    if (setup.varies_read_preference && setup.config.topology == Topology::primary_replica)
       setup.config.read_preference = kPreferences[context.world().random() % kPreferences.size()];
   }
   GODWIT_CO_TRY(auto group, co_await node::open_log_group(context, setup.config, std::move(parts)));

@@ -107,6 +107,7 @@ constexpr auto kIngredients = std::to_array<IngredientRow>({
     {"one_store", 0},
     {"local_targets", 0},
     {"log_nodes", 0, kEtcd},
+    {"log_mesh", 0},
     {"data_dir_lost", 0},
     {"crash_in_recovery", 0},
     {"no_conditions", 0},
@@ -191,7 +192,7 @@ void prepare_amnesia(Plan& plan) {
 /// Removes the ingredients that the log does not have yet, and adds those that only the log has.
 void prepare_log_nodes(Plan& plan, const Ingredients& required) {
   using enum Ingredient;
-  if (!required.contains(log_nodes)) return;
+  if (!required.contains(log_nodes) && !required.contains(log_mesh)) return;
   for (const Ingredient each : {siblings, vault, shards, takeover, direct_writer}) {
     if (!required.contains(each)) plan.drawn.erase(each);
   }
@@ -480,7 +481,7 @@ Plan Plan::draw(std::uint64_t seed, const Ingredients& required) {
   if (required.contains(Ingredient::second_writer)) return draw_writers(seed, required);
   if (required.contains(Ingredient::local_targets)) return draw_local_targets(seed, required);
   if (required.lower_bound(Ingredient::one_store) != required.lower_bound(Ingredient::strict) &&
-      !required.contains(Ingredient::log_nodes))
+      !required.contains(Ingredient::log_nodes) && !required.contains(Ingredient::log_mesh))
     return draw_one_store(seed, required);
   if (required.contains(Ingredient::directories) && !required.contains(Ingredient::power_loss)) {
     Ingredients more = required;
@@ -494,6 +495,8 @@ Plan Plan::draw(std::uint64_t seed, const Ingredients& required) {
   Dice dice{seed};
   Plan plan{.seed = seed};
   draw_group(dice, plan);
+  if (required.contains(Ingredient::log_mesh))
+    plan.topology = Dice(seed, "mesh").chance(60) ? Topology::multi_primary : Topology::leaderless;
   for (const Ingredient each : required) {
     const int needs = kIngredients[std::to_underlying(each)].needs;
     if ((needs & (kPrimary | kChangingMembers)) != 0) plan.topology = Topology::primary_replica;

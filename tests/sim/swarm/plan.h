@@ -99,6 +99,7 @@ enum class Ingredient : std::uint8_t {
   one_store,
   local_targets,      ///< one process serves two or three stores
   log_nodes,          ///< each store has a node of its own
+  log_mesh,           ///< the group has no primary
   data_dir_lost,      ///< most starts find no catalog, or an outdated one
   crash_in_recovery,  ///< an opening is interrupted, and the process dies soon after the next one
   no_conditions,      ///< the store has no conditional writes
@@ -167,7 +168,7 @@ struct Plan {
   /// Returns true if the group runs on the log, even if the ingredient for that is left out.
   [[nodiscard]] bool is_on_log() const {
     return has_one_store() || drawn.contains(Ingredient::local_targets) ||
-           drawn.contains(Ingredient::log_nodes);
+           drawn.contains(Ingredient::log_nodes) || drawn.contains(Ingredient::log_mesh);
   }
   /// Returns true if the run ends with one store less, and the others must serve.
   [[nodiscard]] bool loses_store() const {

@@ -532,7 +532,7 @@ class Run {
   asio::awaitable<void> check_reviews() {
     if (plan_.is_on_log()) {
       // A restored store has objects that its log no longer explains.
-      if (may_have_lost_writes() || has_restored_store()) co_return;
+      if (!plan_.has_primary() || may_have_lost_writes() || has_restored_store()) co_return;
       if (auto violation = co_await one_store_.check_reviews())
         violations_.push_back(*std::move(violation));
       co_return;

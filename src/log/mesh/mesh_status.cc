@@ -1,0 +1,102 @@
+#include "log/mesh/mesh_status.h"
+
+namespace godwit::mesh {
+namespace {
+
+TargetStatus status_from(const Peer& store, const Report& report, bool needs_vote) {
+  TargetStatus status{.name = store.name(),
+                      .region = store.options().replica.region,
+                      .health = report.store.health,
+                      .last_error = report.fault ? report.fault->to_string() : report.merge_error,
+                      .is_full = report.store.is_full,
+                      .counts = {.replicated = report.merged, .bytes = report.store.bytes},
+                      .tasks = report.unfinished,
+                      .dead_letters = report.store.holes,
+                      .holes = report.store.holes,
+                      .in_doubt = report.store.doubts,
+                      .caught_up = report.is_complete && report.store.holes == 0,
+                      .workers = store.options().workers};
+  if (!report.is_complete && store.is_available()) {
+    status.state = State::syncing;
+    status.sync = {.is_total_known = false};
+  }
+  if (report.is_paused) status.state = State::paused;
+  if (needs_vote && !report.may_vote) {
+    status.caught_up = false;
+    if (status.last_error.empty()) status.last_error = "is in initial sync and does not vote yet";
+  }
+  return status;
+}
+
+/// Adds the facts that only this process knows about its own store.
+void add_own(const MeshStore& store, TargetStatus& status, GroupStatus& group) {
+  status.counts = store.counts();
+  status.active = store.unmerged;
+  if (store.group() == nullptr) return;
+  status.counts.conflicts = store.group()->metrics().conflicts_detected;
+  status.round_trip = store.group()->stores().local().latency();
+  const GroupStatus own = store.group()->status();
+  // Every store keeps the same losers.
+  group.conflicts = std::max(group.conflicts, own.conflicts);
+  group.in_doubt += own.in_doubt;
+  group.left_out += own.left_out;
+  group.unreadable += own.unreadable;
+  group.being_written += own.being_written;
+  group.scrubs.insert(group.scrubs.end(), own.scrubs.begin(), own.scrubs.end());
+}
+
+}  // namespace
+
+std::size_t write_quorum_for(MeshSet& set, Mode mode) {
+  const MeshOptions& options = set.options();
+  std::size_t quorum = mode == Mode::async ? 1 : 1 + options.min_sync_replicas;
+  if (mode == Mode::sync) {
+    const std::vector<Peer*> all = set.peers();
+    quorum = all.size() - static_cast<std::size_t>(std::ranges::count_if(all, &Peer::is_paused));
+  }
+  // A leaderless write always needs the group's quorum, or a read could miss the write.
+  if (options.topology == Topology::leaderless)
+    return mode == Mode::sync ? std::max(quorum, options.write_quorum) : options.write_quorum;
+  return std::max<std::size_t>(quorum, 1);
+}
+
+GroupStatus status_of(World& world, MeshSet& set) {
+  const MeshOptions& options = set.options();
+  const std::vector<Peer*> peers = set.peers();
+  GroupStatus group{.name = peers.front()->options().replica.group,
+                    .topology = options.topology,
+                    .at = world.wall_now(),
+                    .write_quorum = write_quorum_for(set, options.mode),
+                    .read_quorum = options.read_quorum};
+  const bool needs_vote = options.topology == Topology::leaderless &&
+                          options.write_quorum + options.read_quorum > peers.size();
+  std::vector<Report> reports;
+  for (const Peer* const store : peers) {
+    const Report& report = reports.emplace_back(store->report());
+    group.targets.push_back(status_from(*store, report, needs_vote));
+    if (report.store.refused_name) group.background_failures.push_back(*report.store.refused_name);
+  }
+  auto status = group.targets.begin();
+  for (const MeshStore& store : set.stores()) add_own(store, *status++, group);
+  for (const RemoteStore& store : set.remote()) {
+    status->is_remote = true;
+    status->is_known = !store.news().release.empty();
+    status++->round_trip = store.round_trip();
+  }
+  for (TargetStatus& store : group.targets) {
+    for (Report& source : reports) {
+      const Backlog& backlog = source.backlogs[store.name];
+      if (source.is_paused || backlog.keys == 0) continue;
+      // The sources mostly have the same keys.
+      store.tasks = std::max(store.tasks, backlog.keys);
+      store.lag = std::max<Duration>(store.lag, group.at - backlog.since);
+    }
+    store.caught_up &= store.tasks == 0;
+    store.reads_locally =
+        options.read_quorum == 1 && store.health == Health::healthy && store.state == State::active;
+  }
+  if (options.stores.policy == ConflictPolicy::merge) group.conflicts = 0;
+  return group;
+}
+
+}  // namespace godwit::mesh
