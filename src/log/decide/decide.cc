@@ -20,14 +20,6 @@ using replica::is_any;
 
 Receipt receipt_at(const Draft& draft) { return {.version = {kOnlyEpoch, draft.time(), ""}}; }
 
-Result<void> check_condition(const WriteParams& options, const OptionalRow& current) {
-  if (!options.expected) return {};
-  const std::optional<Version>& wanted = options.expected->version;
-  if (wanted ? current && current->time() == wanted->time.value : !current) return {};
-  return fail(Error(Code::precondition_failed, "the object does not match the write's precondition")
-                  .with(Reason::condition_failed));
-}
-
 /// Adds a record or a part that is written now.
 void put_new(Draft& draft, Row row) {
   row.mutable_attributes()->set_modified(draft.time().wall().time_since_epoch().count());
@@ -240,6 +232,14 @@ Result<std::string> bucket_of(const Rows& rows, const ClientWrite& write) {
 }
 
 }  // namespace
+
+Result<void> check_condition(const WriteParams& options, const OptionalRow& current) {
+  if (!options.expected) return {};
+  const std::optional<Version>& wanted = options.expected->version;
+  if (wanted ? current && current->time() == wanted->time.value : !current) return {};
+  return fail(Error(Code::precondition_failed, "the object does not match the write's precondition")
+                  .with(Reason::condition_failed));
+}
 
 Result<Receipt> decide(Draft& draft, const ClientWrite& write) {
   GODWIT_CHECK(check_bucket(draft.rows, write.options));

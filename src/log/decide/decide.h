@@ -28,6 +28,9 @@ struct ClientWrite {
 /// Errors: those of the operation, of its condition, and of replica::bucket_is_gone.
 [[nodiscard]] Result<Receipt> decide(Draft& draft, const ClientWrite& write);
 
+/// Fails with precondition_failed unless `current` is the version that the write expects, if any.
+[[nodiscard]] Result<void> check_condition(const WriteParams& options, const OptionalRow& current);
+
 /// Returns the notification in a row of EVENT. Errors: corrupted.
 [[nodiscard]] Result<group::Notice> notice_in(const format::Row& row);
 

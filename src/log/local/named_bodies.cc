@@ -95,12 +95,12 @@ Task<bool> NamedBodies::may_revive(const Context& context,
                                    std::span<const Committed* const> pieces) {
   std::vector<std::string> ids;
   for (const Committed* const piece : pieces) {
-    if (!piece->entry.is_received()) {
-      for (const format::Row& row : piece->entry.rows()) {
-        if (row.table() == format::REVIEW && row.has_body()) ids.push_back(row.body().id());
-      }
-      continue;
+    const bool is_received = piece->entry.is_received();
+    for (const format::Row& row : piece->entry.rows()) {
+      const bool is_unstaged = is_received ? row.is_body_optional() : row.table() == format::REVIEW;
+      if (is_unstaged && row.has_body()) ids.push_back(row.body().id());
     }
+    if (!is_received) continue;
     visit_ids(piece->entry, [&](const std::string& id) {
       const Named& named = named_.at(id);
       const bool is_inline = named.staged && named.staged->is_inline();

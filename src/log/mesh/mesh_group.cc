@@ -6,6 +6,7 @@
 #include "group/health.h"
 #include "group/probe.h"
 #include "log/decide/attributes.h"
+#include "log/decide/decide.h"
 #include "log/mesh/mesh_status.h"
 #include "replica/format/upload_state.h"
 #include "world/trace.h"
@@ -41,6 +42,7 @@ class MeshGroup::Write {
 
   Task<Receipt> run(const Context& context) {
     GODWIT_CO_CHECK(check_options());
+    GODWIT_CO_CHECK(set_.check_unique());
     GODWIT_CO_TRY(const std::vector<MeshStore*> order, candidates());
     GODWIT_CO_TRY(auto lock, co_await (options_.expected || options_.merge
                                            ? group_.locks_.lock_exclusive(context, key_)
@@ -55,6 +57,9 @@ class MeshGroup::Write {
           co_await attempt(is_last ? context : context.with_timeout(patience), *store);
       if (receipt) {
         lock.release();
+        // After a failure, the sweep of uploads finds the other stores' copies of the parts.
+        group_.failures_.report({"delete the parts of an upload", store->name()},
+                                co_await store->track_keys(context, parts_));
         co_return co_await replicate(context, *store, *std::move(receipt));
       }
       const Error& error = receipt.error();
@@ -110,7 +115,10 @@ class MeshGroup::Write {
 
   /// A multi-primary write that names a region has no other store to fall back on.
   Result<std::vector<MeshStore*>> candidates() const {
-    const std::vector<MeshStore*> order = set_.nearest(options_.region);
+    std::vector<MeshStore*> order = set_.nearest(options_.region);
+    if (set_.write_quorum_for(mode_) > 1 || mode_ == Mode::sync)
+      std::ranges::stable_partition(order,
+                                    [](const MeshStore* store) { return !store->is_paused(); });
     if (options_.region.empty()) return order;
     std::vector<std::string> regions;
     for (MeshStore* const store : order) {
@@ -131,7 +139,8 @@ class MeshGroup::Write {
       quorum = set_.peers().size() - write_quorum + 1;
     if (catalog::kind_of(key_).has_draft || (!quorum && !options_.expected && first.is_complete))
       co_return Result<void>();
-    if (quorum && options_.expected) quorum = std::max(*quorum, set_.options().read_quorum);
+    if (options_.expected && !quorum) co_return co_await read_all_catalogs(context);
+    if (options_.expected) quorum = std::max(*quorum, set_.options().read_quorum);
     GODWIT_CO_TRY(answers_, co_await set_.gather(context, key_, quorum));
     if (options_.expected || options_.time || options_.merge) co_return Result<void>();
     for (const MeshSet::Answer& answer : std::exchange(answers_, {})) {
@@ -142,13 +151,28 @@ class MeshGroup::Write {
     co_return Result<void>();
   }
 
+  /// A condition also counts the writes at a store that has failed, or is paused.
+  Task<void> read_all_catalogs(const Context& context) {
+    KeyVersions all;
+    for (MeshStore& store : set_.stores()) {
+      if (store.group() == nullptr) continue;
+      GODWIT_CO_TRY(KeyVersions state, co_await store.read(context, key_));
+      all = join(all, state, set_.options().stores.policy);
+      answers_.push_back({&store, std::move(state)});
+    }
+    if (all.versions.empty()) co_return Result<void>();  // The store may still import an object.
+    co_return log::check_condition(options_, all.versions.front().row);
+  }
+
   /// Brings the parts of a completed upload to `store`, from the stores that have accepted them.
   Task<void> fetch_parts(const Context& context, MeshStore& store) {
     const transfer::Uploaded* const upload = put_ != nullptr ? put_->body->rest.uploaded : nullptr;
     if (upload == nullptr) co_return Result<void>();
-    std::vector<std::string> keys{replica::upload_record_key(upload->id)};
+    parts_.clear();
     for (const transfer::UploadedPart& part : upload->parts)
-      keys.push_back(replica::part_key(upload->id, part));
+      parts_.push_back(replica::part_key(upload->id, part));
+    std::vector<std::string> keys = parts_;
+    keys.push_back(replica::upload_record_key(upload->id));
     for (const std::string& key : keys) {
       GODWIT_CO_TRY(const KeyVersions own, co_await store.read(context, key));
       if (!own.context.empty()) continue;
@@ -164,11 +188,11 @@ class MeshGroup::Write {
     Result<void> prepared = co_await group_.repair(context, store, answers_);
     if (prepared) prepared = co_await fetch_parts(context, store);
     if (!prepared) co_return fail(std::move(prepared).error().with(Outcome::not_applied));
-    // A session token of a replaced version must not reject this write.
+    if (options_.time) intent_.time = latest_ = exact_time(*options_.time);
+    // A write has a later time than the versions that it replaces, as a session token expects.
     if (latest_.wall() <= group_.world_.wall_now() + set_.options().stores.max_clock_drift &&
         own->replica().sequencer().is_leading())
       own->replica().sequencer().raise_clock(latest_);
-    if (options_.time) intent_.time = exact_time(*options_.time);
     WriteParams plain{.metadata = options_.metadata,
                       .expected = options_.expected,
                       .lock = options_.lock,
@@ -210,15 +234,11 @@ class MeshGroup::Write {
     constexpr Bytes kMaxPushedSize = 256 * kKiB;
     if (intent_.time) receipt.version.time = *intent_.time;
     receipt.superseded = intent_.time && !has_effect_;
-    const Mode mode = options_.mode.value_or(set_.options().mode);
-    const std::size_t needed = written_.empty() ? 0 : write_quorum_for(set_, mode) - 1;
+    const std::size_t own = mode_ == Mode::sync && writer.is_paused() ? 0 : 1;
+    const std::size_t needed = written_.empty() ? 0 : set_.write_quorum_for(mode_) - own;
     MeshSet::Acks acks;
     if (!written_.empty() && !writer.is_paused() &&
         (needed > 0 || options_.priority == Priority::urgent)) {
-      // The completion of an upload deletes up to 10,000 parts, which can wait.
-      written_.erase(std::remove_if(written_.begin() + 1, written_.end(),
-                                    [](const auto& each) { return each.versions.empty(); }),
-                     written_.end());
       Push push{writer.name(), std::move(written_)};
       const std::string* const bytes = put_ == nullptr  ? nullptr
                                        : options_.merge ? &merged_.begun
@@ -229,6 +249,7 @@ class MeshGroup::Write {
       const StageTimer stage(context, StageKind::commit);
       acks = co_await set_.push(context, std::move(push), needed);
     }
+    const Result<void> is_held = acks.check(context, needed);
     acks.stores.push_back(writer.name());
     for (const Peer* const store : set_.peers()) {
       const Ack waiting = store->is_paused() ? Ack::excluded : Ack::pending;
@@ -236,19 +257,10 @@ class MeshGroup::Write {
           {store->name(), log::has_name(acks.stores, store->name()) ? Ack::acknowledged : waiting});
     }
     if (options_.receipt != nullptr) *options_.receipt = receipt;
-    if (acks.stores.size() > needed) co_return receipt;
-    std::string message =
-        fmt::format("{} of {} stores have the write", acks.stores.size(), needed + 1);
-    group_.events_.emit({.type = EventType::insufficient_acks, .key = key_, .message = message});
-    if (acks.last_error) message += "; " + acks.last_error->message();
-    const Result<void> in_time = context.check();
-    co_return fail(
-        Error(in_time ? Code::unavailable : in_time.error().code(), "insufficient_acks: " + message)
-            .with(Reason::insufficient_acks)
-            .with(Retry::never)
-            .with(Outcome::applied)
-            .with_hint(
-                "the write is kept and will be replicated when the other stores are reachable"));
+    if (is_held) co_return receipt;
+    group_.events_.emit(
+        {.type = EventType::insufficient_acks, .key = key_, .message = is_held.error().message()});
+    co_return fail(is_held.error());
   }
 
   MeshGroup& group_;
@@ -257,9 +269,11 @@ class MeshGroup::Write {
   const replica::Operation& operation_;
   const WriteParams& options_;
   const replica::Put* const put_;
+  const Mode mode_ = options_.mode.value_or(set_.options().mode);
   log::ClientStream stream_;
   std::vector<MeshSet::Answer> answers_;  ///< that the store must merge first
   HybridTime latest_;                     ///< of the replaced versions
+  std::vector<std::string> parts_;        ///< the keys of a completed upload's parts
   Intent intent_;
   transfer::PrefetchedBody merged_{.is_whole = true};
   std::vector<KeyVersions> written_;  ///< by the last attempt
@@ -329,6 +343,7 @@ class MeshGroup::View final : public group::LocalView {
                            const std::string& /*label*/) const override {
     const GroupStatus status = group_.status();
     co_return std::ranges::all_of(status.targets, [&](const TargetStatus& store) {
+      if (store.health != Health::healthy || store.state != State::active) return false;
       return store.caught_up ||
              (store.lag > Duration() && store.holes == 0 && status.at - store.lag > time.wall());
     });
@@ -339,10 +354,7 @@ class MeshGroup::View final : public group::LocalView {
   bool has_primary() const override { return false; }
   bool has_single_writer() const override { return group_.set_.remote().empty(); }
   bool is_writer() const override { return true; }
-  Result<void> check_complete() const override {
-    if (nearest().is_complete) return {};
-    return fail(Code::unavailable, fmt::format("store '{}' is in initial sync", nearest().name()));
-  }
+  Result<void> check_complete() const override { return nearest().check_complete(); }
 
  private:
   [[nodiscard]] MeshStore& nearest() const { return *group_.set_.nearest().front(); }
@@ -410,7 +422,10 @@ Task<Receipt> MeshGroup::apply(const Context& context, const std::string& key,
 // Reads.
 
 Result<std::vector<MeshStore*>> MeshGroup::readers(const ReadOptions& options) {
-  if (options.from.empty()) return set_.nearest(options.region);
+  if (options.from.empty()) {
+    GODWIT_CHECK(set_.check_unique());
+    return set_.nearest(options.region);
+  }
   const Result<MeshStore*> store = set_.find(options.from);
   if (!store) return fail(Code::invalid_argument, store.error().message());
   return std::vector{*store};
@@ -455,7 +470,14 @@ Task<T> MeshGroup::read(const Context& context, const std::string& key, const Re
     const auto attempt = [&](const Context& each) -> Task<T> {
       GODWIT_CO_CHECK(store->open_group());
       GODWIT_CO_CHECK(co_await repair(each, *store, answers));
-      co_return co_await read_at(each, *store);
+      const Result<void> complete = store->check_complete();
+      Result<T> got = co_await read_at(each, *store);
+      const auto is_witness = [](const MeshSet::Answer& answer) {
+        return !answer.state.context.empty() || answer.store->report().is_complete;
+      };
+      if (replica::is_not_found(got) && !needs_quorum && std::ranges::none_of(answers, is_witness))
+        GODWIT_CO_CHECK(complete);
+      co_return got;
     };
     Result<T> got = co_await attempt(context);
     if (got && !(got->version < options.at_least.value_or(Version()))) co_return got;

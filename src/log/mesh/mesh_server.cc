@@ -66,8 +66,9 @@ class MeshServer::Call {
     GODWIT_CO_CHECK(decode<>());
     const NodeFacts& self = server_.stores_.facts();
     co_return codec::encode(News{store_.report(), self.settings, std::string(kVersion),
-                                 self.secret_ids,
-                                 http::clock_report(server_.world_, self.process)});
+                                 self.secret_ids, http::clock_report(server_.world_, self.process),
+                                 self.process,
+                                 caller_->fault() == nullptr ? caller_->news().process : 0});
   }
 
   Task<std::string> changes() {

@@ -134,7 +134,7 @@ void MeshSet::set_remote(const std::vector<log::NodeAddress>& addresses) {
 void MeshSet::update() {
   // Of the other holders of a write that a store has acknowledged and lost, one is among this many.
   const std::size_t others = stores_.size() + remote_.size() - 1;
-  const std::size_t witnesses = others + 2 - std::min(options_.write_quorum, others + 1);
+  const std::size_t witnesses = options_.write_quorum == 1 ? 1 : others + 2 - options_.write_quorum;
   for (MeshStore& store : stores_) {
     if (store.session().cancelled() || store.group()->replica().importer().is_adopting()) continue;
     std::size_t read = 0;
@@ -148,17 +148,32 @@ void MeshSet::update() {
       has_read_reachable &=
           has_read || !(puller.source().is_available() || puller.source().is_opening());
     }
+    if (read == others) store.rules().knows_own_writes = true;
     store.progress().may_vote |= read == others || voters >= witnesses;
-    store.is_complete |= store.progress().may_vote || has_read_reachable;
+    store.is_complete |= store.progress().may_vote || (has_read_reachable && read > 0);
   }
   for (Puller& puller : pullers_) puller.wake();
   changed_.notify_all();
 }
 
+Result<void> MeshSet::check_unique() const {
+  const auto witness = std::ranges::find_if(remote_, &RemoteStore::reaches_clone);
+  if (witness == remote_.end()) return {};
+  return fail(
+      Error(Code::unavailable,
+            fmt::format("'{}' reaches another process under the name '{}' (a cloned machine?)",
+                        witness->name(), facts_.store))
+          .with(Outcome::not_applied)
+          .with_hint(
+              "stop the clone, or give it an empty data_dir, an empty store and a new name"));
+}
+
 Task<void> MeshSet::await_complete(const Context& context, const MeshStore& store) {
-  co_return co_await changed_.wait_until(context, [&store] {
-    return store.is_complete || store.is_paused() || store.fault() != nullptr;
-  });
+  const auto is_decided = [&store] { return store.is_complete || !store.is_available(); };
+  std::ignore =
+      co_await changed_.wait_until(context.with_timeout(store.options().check_timeout), is_decided);
+  GODWIT_CO_CHECK(context.check());
+  co_return store.check_complete();
 }
 
 // Quorums.
@@ -200,6 +215,18 @@ Task<std::vector<MeshSet::Answer>> MeshSet::gather(const Context& context, const
   co_return fail(std::move(error).with(Outcome::not_applied).with(Retry::later));
 }
 
+std::size_t MeshSet::write_quorum_for(Mode mode) {
+  std::size_t quorum = mode == Mode::async ? 1 : 1 + options_.min_sync_replicas;
+  if (mode == Mode::sync) {
+    const std::vector<Peer*> all = peers();
+    quorum = all.size() - static_cast<std::size_t>(std::ranges::count_if(all, &Peer::is_paused));
+  }
+  // A leaderless write always needs the group's quorum, or a read could miss the write.
+  if (options_.topology == Topology::leaderless)
+    return mode == Mode::sync ? std::max(quorum, options_.write_quorum) : options_.write_quorum;
+  return std::max<std::size_t>(quorum, 1);
+}
+
 /// One push to all stores.
 struct MeshSet::Delivery {
   Push push;
@@ -239,6 +266,29 @@ asio::awaitable<MeshSet::Acks> MeshSet::push(const Context& context, Push push,
   };
   std::ignore = co_await delivery->changed.wait_until(context, has_ended);
   co_return delivery->acks;
+}
+
+Task<void> MeshSet::confirm(const Context& context, MeshStore& writer, const std::string& key) {
+  const std::size_t needed = write_quorum_for(options_.mode) - 1;
+  if (needed == 0) co_return Result<void>();
+  GODWIT_CO_TRY(KeyVersions state, co_await writer.read(context, key));
+  const Acks acks = co_await push(context, {writer.name(), {std::move(state)}}, needed);
+  co_return acks.check(context, needed);
+}
+
+Result<void> MeshSet::Acks::check(const Context& context, std::size_t needed) const {
+  if (stores.size() >= needed) return {};
+  std::string message = fmt::format("insufficient_acks: {} of {} stores have the write",
+                                    stores.size() + 1, needed + 1);
+  if (last_error) message += "; " + last_error->message();
+  const Result<void> in_time = context.check();
+  return fail(
+      Error(in_time ? Code::unavailable : in_time.error().code(), std::move(message))
+          .with(Reason::insufficient_acks)
+          .with(Retry::never)
+          .with(Outcome::applied)
+          .with_hint(
+              "the write is kept and will be replicated when the other stores are reachable"));
 }
 
 }  // namespace godwit::mesh

@@ -9,8 +9,7 @@ struct MeshOptions {
   MeshStore::Options stores;
   Topology topology = Topology::multi_primary;
   Mode mode = Mode::async;
-  /// The number of stores that must hold a write in `mode`, unless that is `sync`, and the number
-  /// that a read asks.
+  /// Of a leaderless group.
   std::size_t write_quorum = 1;
   std::size_t read_quorum = 1;
   std::size_t min_sync_replicas = 1;
@@ -54,7 +53,9 @@ class MeshSet {
   /// REQUIRES: the set has a Network.
   void set_remote(const std::vector<log::NodeAddress>& addresses);
 
-  /// Waits until `store` is complete. Errors: those of `context`.
+  /// Fails with unavailable if the other nodes reach another process at this node's address.
+  [[nodiscard]] Result<void> check_unique() const;
+  /// Waits for a few seconds until `store` is complete. Errors: unavailable; those of `context`.
   [[nodiscard]] Task<void> await_complete(const Context& context, const MeshStore& store);
 
   struct Answer {
@@ -69,10 +70,18 @@ class MeshSet {
   struct Acks {
     std::vector<std::string> stores = {};
     std::optional<Error> last_error = {};
+
+    /// Fails with Reason::insufficient_acks unless `needed` stores hold the write.
+    [[nodiscard]] Result<void> check(const Context& context, std::size_t needed) const;
   };
+  /// Returns the number of stores that must hold a write in `mode`.
+  [[nodiscard]] std::size_t write_quorum_for(Mode mode);
   /// Sends `push` to the other stores, and returns once `needed` of them hold the write, or that
   /// has become impossible, or `context` has ended. The other calls continue.
   [[nodiscard]] asio::awaitable<Acks> push(const Context& context, Push push, std::size_t needed);
+  /// Pushes the state of `key` at `writer`, as the group's mode requires. Errors: see Acks::check.
+  [[nodiscard]] Task<void> confirm(const Context& context, MeshStore& writer,
+                                   const std::string& key);
 
  private:
   struct Delivery;

@@ -47,26 +47,13 @@ void add_own(const MeshStore& store, TargetStatus& status, GroupStatus& group) {
 
 }  // namespace
 
-std::size_t write_quorum_for(MeshSet& set, Mode mode) {
-  const MeshOptions& options = set.options();
-  std::size_t quorum = mode == Mode::async ? 1 : 1 + options.min_sync_replicas;
-  if (mode == Mode::sync) {
-    const std::vector<Peer*> all = set.peers();
-    quorum = all.size() - static_cast<std::size_t>(std::ranges::count_if(all, &Peer::is_paused));
-  }
-  // A leaderless write always needs the group's quorum, or a read could miss the write.
-  if (options.topology == Topology::leaderless)
-    return mode == Mode::sync ? std::max(quorum, options.write_quorum) : options.write_quorum;
-  return std::max<std::size_t>(quorum, 1);
-}
-
 GroupStatus status_of(World& world, MeshSet& set) {
   const MeshOptions& options = set.options();
   const std::vector<Peer*> peers = set.peers();
   GroupStatus group{.name = peers.front()->options().replica.group,
                     .topology = options.topology,
                     .at = world.wall_now(),
-                    .write_quorum = write_quorum_for(set, options.mode),
+                    .write_quorum = set.write_quorum_for(options.mode),
                     .read_quorum = options.read_quorum};
   const bool needs_vote = options.topology == Topology::leaderless &&
                           options.write_quorum + options.read_quorum > peers.size();
@@ -77,7 +64,12 @@ GroupStatus status_of(World& world, MeshSet& set) {
     if (report.store.refused_name) group.background_failures.push_back(*report.store.refused_name);
   }
   auto status = group.targets.begin();
-  for (const MeshStore& store : set.stores()) add_own(store, *status++, group);
+  const Result<void> is_unique = set.check_unique();
+  for (const MeshStore& store : set.stores()) {
+    if (!is_unique) status->health = Health::unhealthy;
+    if (!is_unique) status->last_error = is_unique.error().to_string();
+    add_own(store, *status++, group);
+  }
   for (const RemoteStore& store : set.remote()) {
     status->is_remote = true;
     status->is_known = !store.news().release.empty();
@@ -86,7 +78,8 @@ GroupStatus status_of(World& world, MeshSet& set) {
   for (TargetStatus& store : group.targets) {
     for (Report& source : reports) {
       const Backlog& backlog = source.backlogs[store.name];
-      if (source.is_paused || backlog.keys == 0) continue;
+      store.caught_up &= backlog.keys == 0;
+      if (source.is_paused || backlog.keys == 0) continue;  // A pause is no lag.
       // The sources mostly have the same keys.
       store.tasks = std::max(store.tasks, backlog.keys);
       store.lag = std::max<Duration>(store.lag, group.at - backlog.since);

@@ -100,6 +100,7 @@ class MeshStore::Merge {
       // The installer may find another program's object under the key's name already.
       if (missing == IfMissing::leave_hole || !version.row.body().adopted_etag().empty()) {
         fetched_.missing.insert(version.row.body().id());
+        fetched_.has_hole |= version.row.body().adopted_etag().empty();
         continue;
       }
       const bool is_sent = !turn && version.dot == offer_.versions.front().dot;
@@ -245,6 +246,9 @@ asio::awaitable<void> MeshStore::run(Context context) {
 
 Task<void> MeshStore::advance(const Context& context) {
   if (!group_) {
+    log::Catalog catalog(world_, setup_.database);
+    GODWIT_CO_TRY(const log::Catalog::Progress cached, co_await catalog.progress(context));
+    if (cached_.empty()) cached_ = cached.history;
     const auto make_set = [this](auto stores) {
       return std::make_unique<log::LocalSet>(world_, stores, options_.group.stores,
                                              parts_.failures);
@@ -273,6 +277,14 @@ void MeshStore::restart() {
   is_due_.notify_all();
 }
 
+/// Gives up the vote, because the store has lost a part of its log.
+void MeshStore::doubt() {
+  world_.mark("a store learns that it has lost changes");
+  rules_.knows_own_writes = progress_.may_vote = is_complete = false;
+  doubted_since_ = world_.mono_now();
+  is_due_.notify_all();
+}
+
 Task<void> MeshStore::load(const Context& context) {
   const std::uint64_t restarts = restarts_;
   GODWIT_CO_TRY(const auto row, co_await replica().catalog().find(context, kProgressKey));
@@ -280,8 +292,13 @@ Task<void> MeshStore::load(const Context& context) {
   if (!saved_.is_tracked) GODWIT_CO_CHECK(co_await track_earlier_rows(context));
   progress_ = saved_;
   progress_.is_tracked = true;
+  is_complete = progress_.may_vote;
+  rules_.knows_own_writes = false;
+  if (!replica().journal().received().reaches(std::exchange(cached_, {}))) doubt();
   for (const Peer* const reader : parts_.peers()) {
-    if (reader != this) GODWIT_CO_CHECK(co_await count_backlog(context, reader->name()));
+    const std::string& name = reader->name();
+    if (reader != this)
+      GODWIT_CO_CHECK(co_await count_backlog(context, name, progress_.read_by[name]));
   }
   is_loaded_ = restarts == restarts_;
   if (is_loaded_ && !is_paused()) session_ = CancelSource();
@@ -300,11 +317,22 @@ Task<void> MeshStore::track_earlier_rows(const Context& context) {
                     co_await replica().catalog().scan(context, all_keys, after, kPageSize));
       if (rows.empty()) break;
       after = log::RowKey::of(rows.back());
-      GODWIT_CO_CHECK(co_await replica().write(context, [&rows](log::Draft& draft) -> Result<void> {
-        for (const Row& row : rows) GODWIT_CHECK(track_earlier_row(draft, row.key()));
-        return {};
-      }));
+      std::vector<std::string> keys;
+      for (const Row& row : rows) keys.push_back(row.key());
+      GODWIT_CO_CHECK(co_await track_keys(context, keys));
     }
+  }
+  co_return Result<void>();
+}
+
+Task<void> MeshStore::track_keys(const Context& context, std::span<const std::string> keys) {
+  while (!keys.empty()) {
+    const auto page = keys.first(std::min(keys.size(), kPageSize));
+    GODWIT_CO_CHECK(co_await replica().write(context, [page](log::Draft& draft) -> Result<void> {
+      for (const std::string& key : page) GODWIT_CHECK(track_later(draft, key));
+      return {};
+    }));
+    keys = keys.subspan(page.size());
   }
   co_return Result<void>();
 }
@@ -384,6 +412,12 @@ Result<void> MeshStore::check_session() const {
   return fail(Code::unavailable, fmt::format("store '{}' is {}", name(), state));
 }
 
+Result<void> MeshStore::check_complete() const {
+  if (is_complete) return {};
+  return fail(Error(Code::unavailable, fmt::format("store '{}' is in initial sync", name()))
+                  .with(Retry::later));
+}
+
 const Error* MeshStore::fault() const {
   if (error_) return &*error_;
   return group_ ? group_->stores().local().fault() : nullptr;
@@ -443,9 +477,8 @@ void MeshStore::observe(const format::Entry& entry) {
 }
 
 /// Counts up to `kMaxCount` keys, so that a long catch-up does not read all changes for each page.
-Task<void> MeshStore::count_backlog(const Context& context, std::string reader) {
+Task<void> MeshStore::count_backlog(const Context& context, std::string reader, std::string after) {
   constexpr std::uint64_t kMaxCount = 10'000;
-  const std::string after = progress_.read_by[reader];
   const auto count = [&after](const log::CatalogRows& rows) -> Result<Backlog> {
     Backlog backlog;
     GODWIT_CHECK(rows.walk(format::CHANGE, "", after, [&backlog](const Row& change) {
@@ -457,6 +490,7 @@ Task<void> MeshStore::count_backlog(const Context& context, std::string reader) 
   GODWIT_CO_TRY(const Backlog backlog,
                 co_await replica().catalog().read_atomically(context, count));
   backlogs_[reader] = backlog;
+  progress_.read_by[reader] = std::move(after);
   parts_.on_change();
   co_return Result<void>();
 }
@@ -491,16 +525,11 @@ Task<ChangePage> MeshStore::changes(const Context& context, const ChangeQuery& q
   const auto is_known = [this](const Cursor& cursor) {
     return cursor.name.empty() || replica().journal().received().contains(cursor.entry);
   };
-  if (!is_known(query.after)) {
-    world_.mark("a store learns that it has lost changes");
-    progress_.may_vote = is_complete = false;
-    doubted_since_ = world_.mono_now();
-  }
+  if (!is_known(query.after)) doubt();
   const Cursor after = is_known(query.after) ? query.after : Cursor();
   const std::string merged = is_known(query.merged) ? query.merged.name : "";
-  if (std::exchange(progress_.read_by[query.reader], merged) != merged ||
-      !backlogs_.contains(query.reader))
-    GODWIT_CO_CHECK(co_await count_backlog(context, query.reader));
+  if (progress_.read_by[query.reader] != merged || !backlogs_.contains(query.reader))
+    GODWIT_CO_CHECK(co_await count_backlog(context, query.reader, merged));
   const std::uint64_t before = changes_;
   GODWIT_CO_TRY(ChangePage page, co_await read_changes(context, after));
   if (query.waits && page.end == query.after && !page.has_more &&

@@ -49,7 +49,7 @@ class MeshStore final : public Peer {
   /// Returns `group`, or else why the store is not open.
   [[nodiscard]] Result<log::PrimaryGroup*> open_group() const;
   [[nodiscard]] Store& store() const { return setup_.store; }
-  [[nodiscard]] const Rules& rules() const { return rules_; }
+  [[nodiscard]] Rules& rules() { return rules_; }
   [[nodiscard]] Task<KeyVersions> read(const Context& context, const std::string& key);
 
   enum class IfMissing : std::uint8_t {
@@ -62,6 +62,9 @@ class MeshStore final : public Peer {
   [[nodiscard]] Task<void> merge(const Context& context, Peer& source, KeyVersions offer,
                                  IfMissing missing = IfMissing::fail,
                                  const std::optional<std::string>* bytes = nullptr);
+
+  /// Calls `track_later` for `keys`.
+  [[nodiscard]] Task<void> track_keys(const Context& context, std::span<const std::string> keys);
 
   /// Returns a token that is cancelled unless `progress` describes the store's rows, and the store
   /// is not paused.
@@ -77,6 +80,8 @@ class MeshStore final : public Peer {
 
   /// The store has had all keys of the reachable stores. Its set keeps this field.
   bool is_complete = false;
+  /// Fails with unavailable unless `is_complete`, because the absence of a key then means nothing.
+  [[nodiscard]] Result<void> check_complete() const;
   /// The offers that await their merge, and the last error of a merge. The pullers keep these
   /// fields.
   std::uint64_t unmerged = 0;
@@ -105,19 +110,22 @@ class MeshStore final : public Peer {
   [[nodiscard]] Task<void> track_earlier_rows(const Context& context);
   [[nodiscard]] Task<void> save(const Context& context);
   [[nodiscard]] Task<void> drop_tombstones(const Context& context);
-  [[nodiscard]] Task<void> count_backlog(const Context& context, std::string reader);
+  [[nodiscard]] Task<void> count_backlog(const Context& context, std::string reader,
+                                         std::string after);
   [[nodiscard]] Task<ChangePage> read_changes(const Context& context, const Cursor& after);
   void observe(const format::Entry& entry);
   void restart();
+  void doubt();
 
   World& world_;
   const Parts parts_;
   log::ReplicaSet::Setup setup_;
   Options options_;
-  const Rules rules_;
+  Rules rules_;
   const std::unique_ptr<Others> others_;
   std::unique_ptr<log::PrimaryGroup> group_;
   std::optional<Error> error_;  ///< of opening the store or loading its Progress
+  log::EpochEnds cached_;       ///< the history in the catalog before the store was opened
   bool is_loaded_ = false;
   std::uint64_t restarts_ = 0;
   CancelSource session_;

@@ -264,6 +264,46 @@ TEST_F(Mesh, returns_its_own_later_writes_and_deletes_to_a_restored_store) {
   expect_everywhere({{"k2", kLarge + "later"}, {"k3", "after"}});
 }
 
+TEST_F(Mesh, keeps_the_write_that_a_restored_store_has_lost_if_that_store_writes_the_key_again) {
+  start();
+  stop();
+  const Objects backup = objects("a", "");
+  start("c");
+  sleep(1s);
+  put("a", "k", "lost");
+  stop();
+  replace_contents("a", backup);
+  start("b");
+  put("a", "k", "unaware");
+  view("b").conditions = {};
+  sleep(1min);
+  expect_everywhere({{"k", "unaware"}});
+  EXPECT_THAT(contents("b", format::REVIEW), ElementsAre(Pair("k", "lost")));
+}
+
+TEST_F(Mesh, overwrites_a_put_whose_time_is_ahead_of_the_clock) {
+  start();
+  put("k", "ahead", {.time = world.wall_now() + 30s}).value();
+  put("a", "k", "next");
+  EXPECT_TRUE(put("k", "backdated", {.time = world.wall_now()}).value().superseded);
+  EXPECT_EQ(get("k"), "next");
+}
+
+TEST_F(Mesh, grants_a_lock_only_once_although_its_store_is_cut_off) {
+  start();
+  isolate(true);
+  ASSERT_TRUE(put("k", "first", {.expected = Expected(), .region = "a"}));
+  EXPECT_EQ(put("k", "second", {.expected = Expected(), .region = "b"}).error().code(),
+            Code::precondition_failed);
+}
+
+TEST_F(Mesh, writes_to_a_quorum_of_the_other_stores_while_the_nearest_is_paused) {
+  use_quorums();
+  start();
+  finish(group->stores().find("a").value()->set_paused(context, true)).value();
+  EXPECT_TRUE(put("k", "value", {.region = "a"}));
+}
+
 TEST_F(Mesh, adopts_prefilled_stores_and_reviews_only_the_objects_that_differ) {
   replace_contents("a", {{"k1", "equal"}, {"k2", "older"}});
   sleep(1s);

@@ -83,6 +83,11 @@ asio::awaitable<void> Puller::merge(Context context, KeyVersions offer, Pages::i
       if (context.check()) finish_one(page);
       break;
     }
+    // A source that has been restored has lost the version. Any other holder offers it too.
+    if (replica::is_not_found(merged)) {
+      if (Result<Vote> present = co_await source_.vote(context, offer.key, /*pins=*/false))
+        offer = std::move(present->state);
+    }
     if (store_.is_available() && source_.is_available() && context.check()) {
       if (pause == kMaxPause) store_.merge_errors[source_.name()] = merged.error().to_string();
       failures_.report({"copy objects", store_.name()}, merged);

@@ -44,6 +44,8 @@ asio::awaitable<void> RemoteStore::exchange(const Context& context) {
     news_ = *std::move(news);
     mismatch_ = log::find_mismatch(self_.settings, news_.settings);
     std::ignore = permits_.record_clock(name(), news_.clock);  // A permit then asks for more time.
+    if (news_.caller == 0 || news_.caller == self_.process || now - responded_ > kSilenceUntilAway)
+      recognized_ = now;
     responded_ = now;
     round_trip_ = round_trip_ == Duration() ? now - sent : (7 * round_trip_ + (now - sent)) / 8;
   } else if (is_opening() || now - responded_ >= kSilenceUntilAway ||
@@ -53,6 +55,11 @@ asio::awaitable<void> RemoteStore::exchange(const Context& context) {
     presence_.cancel();
   }
   on_change_();
+}
+
+// After a restart, the node names the previous process until its next heartbeat.
+bool RemoteStore::reaches_clone() const {
+  return !silence_ && responded_ - recognized_ > options_.check_timeout + 2s;
 }
 
 void RemoteStore::disconnect() {

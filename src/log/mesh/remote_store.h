@@ -14,6 +14,8 @@ struct News {
   std::string release = {};
   std::vector<std::string> secret_ids = {};  ///< see objects::secret_ids
   std::string clock = {};                    ///< see http::clock_report
+  std::uint64_t process = 0;                 ///< identifies the sender's process
+  std::uint64_t caller = 0;  ///< the process that the sender reaches at the caller's address, or 0
 };
 
 /// An operator's request for the admin API of the receiver. Travels in a header, beside its body.
@@ -46,6 +48,8 @@ class RemoteStore final : public Peer {
   void set_token(const std::string& token);
   /// Is empty until the node has responded.
   [[nodiscard]] const News& news() const { return news_; }
+  /// Returns true if the node keeps reaching another process at this node's address.
+  [[nodiscard]] bool reaches_clone() const;
   [[nodiscard]] Duration round_trip() const { return round_trip_; }
 
   /// See node::OtherNodes::send.
@@ -88,6 +92,7 @@ class RemoteStore final : public Peer {
   http::RpcClient bodies_;
   News news_;
   MonoTime responded_{};
+  MonoTime recognized_ = world_.mono_now();  ///< when the node last named no other process
   Duration round_trip_{};
   std::optional<Error> silence_;   ///< why the node counts as unreachable
   std::optional<Error> mismatch_;  ///< of the settings

@@ -77,11 +77,13 @@ bool needs_review(const std::string& key) {
 /// Gives the change `row` of the entry its dot. That write replaces every version of the key.
 Result<KeyVersions> record_write(Draft& draft, const Rules& rules, Row& row, const Intent& intent,
                                  bool is_inferred) {
+  if (intent.time > draft.time())
+    return fail(Code::unavailable, "the store has been opened again during the write");
   GODWIT_TRY(const KeyVersions old, read_versions(draft.rows, row.key()));
   KeyVersions next{row.key(), old.context, {}, is_inferred};
   extend(next.context, intent.replaced);
   const bool is_found = draft.entry.kind() == format::Entry::IMPORT && old.context.empty();
-  const std::string& writer = is_found ? rules.finder : rules.store;
+  const std::string& writer = is_found || !rules.knows_own_writes ? rules.incarnation : rules.store;
   const auto now = static_cast<std::uint64_t>(Duration(draft.now.time_since_epoch()).count());
   const Dot dot{writer, std::max(now, next.context[writer] + 1)};
   next.context[writer] = dot.counter;
@@ -109,6 +111,8 @@ std::map<std::string, Row*> untracked_rows(format::Entry& entry) {
   }
   for (const Row& row : entry.rows()) {
     if (row.table() == format::CAUSALITY) rows.erase(row.key());
+    if (!row.body().parts().empty())
+      std::erase_if(rows, [](const auto& each) { return each.second->table() == format::PART; });
   }
   return rows;
 }
@@ -124,8 +128,10 @@ Result<void> track_dropped_items(Draft& draft) {
   }
   for (const auto& [key, dropped] : items) {
     GODWIT_TRY(KeyVersions state, read_versions(draft.rows, key));
+    if (state.versions.size() < 2) continue;
+    const Dot current = state.versions.front().dot;  // A merge may just have promoted the loser.
     const auto is_dropped = [&](const Sibling& version) {
-      return dropped.contains(loser_key(format::REVIEW, version).subkey);
+      return version.dot != current && dropped.contains(loser_key(format::REVIEW, version).subkey);
     };
     if (std::erase_if(state.versions, is_dropped) > 0) GODWIT_CHECK(save(draft, state));
   }
@@ -165,6 +171,7 @@ Result<KeyVersions> read_versions(const log::Rows& rows, const std::string& key)
     state.context[""] = current->time();
     state.versions.push_back({{"", current->time()}, {}});
   }
+  if (!current && catalog::kind_of(key).has_draft) state.versions.clear();  // see `track_later`
   if (state.versions.empty() == current.has_value()) {
     return fail(Error(Code::corrupted, fmt::format("'{}' was changed outside the group", key))
                     .with_hint("empty the store and its catalog, to have them refilled"));
@@ -217,11 +224,11 @@ Result<void> track(Draft& draft, const Rules& rules) {
   return track_dropped_items(draft);
 }
 
-Result<void> track_earlier_row(Draft& draft, const std::string& key) {
+Result<void> track_later(Draft& draft, const std::string& key) {
   GODWIT_TRY(const OptionalRow causality, draft.rows.find({format::CAUSALITY, key}));
-  if (causality || !is_shared(log::table_of(key), key)) return {};
   GODWIT_TRY(const KeyVersions state, read_versions(draft.rows, key));
-  return state.versions.empty() ? Result<void>() : save(draft, state);
+  const bool is_tracked = causality ? !catalog::kind_of(key).has_draft : state.versions.empty();
+  return is_tracked || !is_shared(log::table_of(key), key) ? Result<void>() : save(draft, state);
 }
 
 KeyVersions merged(const KeyVersions& own, const KeyVersions& offer, const Rules& rules,
@@ -238,6 +245,7 @@ Result<void> decide_merge(Draft& draft, const Rules& rules, const KeyVersions& o
                           const Fetched& fetched) {
   GODWIT_TRY(const KeyVersions old, read_versions(draft.rows, offer.key));
   if (!is_news(offer, old)) return {};
+  draft.entry.set_is_received(true);
   KeyVersions next = merged(old, offer, rules, fetched);
   for (Sibling& version : next.versions) {
     const std::string& id = version.row.body().id();
@@ -256,7 +264,8 @@ Result<void> decide_merge(Draft& draft, const Rules& rules, const KeyVersions& o
   }
   if (!old.versions.empty() && !next.lists(old.versions.front().dot)) {
     if (next.versions.empty()) draft.erase(name_of(old.key));
-    if ((draft.keeps_versions || offer.is_inferred) && catalog::kind_of(old.key).is_user_data)
+    if ((draft.keeps_versions || offer.is_inferred || fetched.has_hole) &&
+        catalog::kind_of(old.key).is_user_data)
       draft.put(log::retained(old.versions.front().row, draft.time()));
   }
   return save(draft, std::move(next));

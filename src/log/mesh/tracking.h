@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <set>
 
 #include "log/decide/draft.h"
@@ -18,9 +19,11 @@ struct Rules {
   std::string store;
   std::string region;
   ConflictPolicy policy = ConflictPolicy::last_write_wins;
-  /// The writer of the objects that the store finds under unknown keys. Differs in every process,
-  /// because such an object may be older than the store's lost writes, and must not replace them.
-  std::string finder = {};
+  /// A dot covers the earlier dots of its writer, even those that a restored store has lost. Each
+  /// process therefore writes under a name of its own, until `knows_own_writes`. So does an import
+  /// under an unknown key, because that object may be older than any write.
+  std::string incarnation = {};
+  std::atomic<bool> knows_own_writes = false;  ///< The store has read all other stores' changes.
 };
 
 [[nodiscard]] Result<KeyVersions> read_versions(const log::Rows& rows, const std::string& key);
@@ -44,13 +47,15 @@ struct Intent {
 /// Records the other changes in `draft`, such as imports and dropped review items.
 [[nodiscard]] Result<void> track(log::Draft& draft, const Rules& rules);
 
-/// Records the row `key` if it was written before the store joined a mesh.
-[[nodiscard]] Result<void> track_earlier_row(log::Draft& draft, const std::string& key);
+/// Records a row that was written before the store joined a mesh, or a part that a completion has
+/// taken. One entry has no room for the tombstones of 10,000 parts.
+[[nodiscard]] Result<void> track_later(log::Draft& draft, const std::string& key);
 
 /// The results of the requests that precede a merge.
 struct Fetched {
   std::set<std::string> staged = {};   ///< the IDs of the bodies that come with the entry
   std::set<std::string> missing = {};  ///< the IDs of the bodies that the installer will fetch
+  bool has_hole = false;               ///< One of those may never arrive.
   std::vector<std::pair<Dot, Dot>> repetitions = {};  ///< see `may_repeat`; the bytes are equal
 };
 

@@ -5,7 +5,7 @@ namespace godwit::node {
 namespace {
 
 /// Each store of a mesh keeps the versions that it has displaced itself. A restore writes at one
-/// store, from which the others pull the write.
+/// store, and then waits for the others like a client's write.
 class MeshArchive final : public Archive {
  public:
   explicit MeshArchive(mesh::MeshSet& stores) : stores_(stores) {}
@@ -33,7 +33,7 @@ class MeshArchive final : public Archive {
   Task<void> resolve(const Context& context, const std::string& id, ReviewAction action,
                      const objects::FindBucket& find) override {
     Result<void> resolved = fail(Code::not_found, "no review item has the ID " + id);
-    for (const mesh::MeshStore* const store : stores_.nearest()) {
+    for (mesh::MeshStore* const store : stores_.nearest()) {
       const bool is_own = id.starts_with("conflict/") ||
                           id.substr(id.find('/') + 1).starts_with(store->name() + '/');
       if (store->group() == nullptr || !is_own) continue;
@@ -41,6 +41,10 @@ class MeshArchive final : public Archive {
       const objects::FindBucket here = within(*store->group(), find);
       Result<void> there =
           co_await own->resolve(context, id, resolved ? ReviewAction::drop : action, here);
+      if (there && !resolved && action != ReviewAction::retry) {
+        const std::string key = id.substr(id.find('/', id.find('/') + 1) + 1);
+        there = co_await stores_.confirm(context, *store, key);
+      }
       if (!resolved && !replica::is_not_found(there)) resolved = std::move(there);
     }
     co_return resolved;
@@ -48,9 +52,7 @@ class MeshArchive final : public Archive {
 
   Task<RestoreReport> restore(const Context& context, const RestoreOptions& options,
                               const objects::FindBucket& find) override {
-    const std::unique_ptr<Archive> own = archive_of(nearest());
-    const objects::FindBucket here = within(nearest(), find);
-    co_return co_await own->restore(context, options, here);
+    return write(context, &Archive::restore, options, find);
   }
   Task<DeletedPage> list_deleted(const Context& context, const DeletedQuery& query) override {
     const std::unique_ptr<Archive> own = archive_of(nearest());
@@ -58,9 +60,7 @@ class MeshArchive final : public Archive {
   }
   Task<RestoreReport> undelete(const Context& context, const RestoreOptions& options,
                                const objects::FindBucket& find) override {
-    const std::unique_ptr<Archive> own = archive_of(nearest());
-    const objects::FindBucket here = within(nearest(), find);
-    co_return co_await own->undelete(context, options, here);
+    return write(context, &Archive::undelete, options, find);
   }
 
   /// Reports the store with the most versions. The next page begins where the first store's does.
@@ -84,6 +84,21 @@ class MeshArchive final : public Archive {
 
  private:
   [[nodiscard]] log::PrimaryGroup& nearest() const { return *stores_.nearest().front()->group(); }
+
+  /// Runs `call` at the nearest store, and then waits for the copies that the group's mode needs.
+  Task<RestoreReport> write(const Context& context, decltype(&Archive::restore) call,
+                            const RestoreOptions& options, const objects::FindBucket& find) {
+    mesh::MeshStore& store = *stores_.nearest().front();
+    const std::unique_ptr<Archive> own = archive_of(*store.group());
+    const objects::FindBucket here = within(*store.group(), find);
+    GODWIT_CO_TRY(RestoreReport report, co_await (*own.*call)(context, options, here));
+    for (RestoreStep& step : report.steps) {
+      if (step.error || options.dry_run) continue;
+      if (auto held = co_await stores_.confirm(context, store, step.key); !held)
+        step.error = held.error();
+    }
+    co_return report;
+  }
 
   /// Returns a `find` whose buckets write to `store`, which can check a condition on its own.
   static objects::FindBucket within(log::PrimaryGroup& store, const objects::FindBucket& find) {
