@@ -1,8 +1,10 @@
 """eventually(): polls for a condition. Tests use this function instead of sleeping."""
+import os
 import time
 
-# This limit only ends a test that would otherwise hang. It does not measure speed.
-DEFAULT_TIMEOUT = 120
+# This limit only ends a test that would otherwise hang. It does not measure speed. Shorten it while
+# you debug tests that fail.
+DEFAULT_TIMEOUT = int(os.environ.get("TEST_WAIT_SECONDS", 120))
 
 
 def eventually(check, *, timeout=DEFAULT_TIMEOUT, ignoring=(), interval=0.05):
