@@ -21,6 +21,7 @@ constexpr char kEpochs = 'e';
 constexpr std::string_view kSequence = "n";
 constexpr std::string_view kCheckpoint = "c";
 constexpr std::string_view kStore = "s";
+constexpr std::string_view kUnconfirmed = "U";
 constexpr Bytes kBlockSize = kMiB;
 
 std::string table_prefix(format::Table table) { return {kRows, static_cast<char>(table)}; }
@@ -505,6 +506,9 @@ Task<Catalog::Progress> Catalog::progress(const Context& context) {
       return unreadable_value();
     GODWIT_TRY(const auto sequence, database_.get(kSequence));
     if (sequence && !unpack(*sequence, progress.sequence)) return unreadable_value();
+    GODWIT_TRY(const auto keys, database_.get(kUnconfirmed));
+    for (std::string_view rest = keys ? std::string_view(*keys) : ""; !rest.empty();)
+      progress.unconfirmed.emplace(take_until(rest, '\0'));
     GODWIT_TRY(auto ends, read_below<format::Position>(database_, {kEpochs}));
     std::ranges::sort(ends, {}, &format::Position::index);
     progress.history = EpochEnds(ends);
@@ -524,6 +528,15 @@ Task<void> Catalog::set_checkpoint(const Context& context, const format::Manifes
 Task<void> Catalog::set_user(const Context& context, const std::string& store, RunId run) {
   co_return co_await transact(context, [&](Transaction& transaction) -> Result<void> {
     transaction.set(kStore, pack(store, run.generation, run.id));
+    return {};
+  });
+}
+
+Task<void> Catalog::set_unconfirmed(const Context& context, const std::set<std::string>& keys) {
+  std::string value;
+  for (const std::string& key : keys) value += key + '\0';
+  co_return co_await transact(context, [&value](Transaction& transaction) -> Result<void> {
+    transaction.set(kUnconfirmed, value);
     return {};
   });
 }

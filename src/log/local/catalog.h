@@ -26,6 +26,7 @@
 //   n                       the sequence of that prefix's last entry; a bucket can be further
 //   c                       the checkpoint that the catalog continues
 //   s                       the catalog's store, and the last run with this catalog
+//   U                       see Journal::unconfirmed; outlasts a load
 //
 // Applying an entry is idempotent, also on the rows of a checkpoint that already has later changes.
 namespace godwit::log {
@@ -159,12 +160,16 @@ class Catalog {
     std::uint64_t sequence = 0;       ///< of the last applied entry
     std::string store;                ///< see `set_user`
     RunId run;
+    std::set<std::string> unconfirmed;
   };
   [[nodiscard]] Task<Progress> progress(const Context& context);
   /// Records durably that the catalog has everything of the checkpoint `manifest`.
   [[nodiscard]] Task<void> set_checkpoint(const Context& context, const format::Manifest& manifest);
   /// Records the store's location, and the run that uses the catalog from now on.
   [[nodiscard]] Task<void> set_user(const Context& context, const std::string& store, RunId run);
+  /// Records `keys`, which must precede the `apply` of entries that may lack their commit.
+  [[nodiscard]] Task<void> set_unconfirmed(const Context& context,
+                                           const std::set<std::string>& keys);
   /// Deletes all rows, and takes the progress of the checkpoint `manifest`.
   [[nodiscard]] Task<void> begin_load(const Context& context, const format::Manifest& manifest);
   [[nodiscard]] Task<void> load(const Context& context, const format::Block& block);

@@ -492,6 +492,12 @@ class Installer::Pass {
 
   /// Moves a body from its segment or its parts to one object, so that those can go.
   Task<void> extract(Location& body) {
+    // A replay repeats spares that are gone, and a refused name keeps `examine` from noticing.
+    if (!is_seen_) {
+      GODWIT_CO_TRY(const bool exists, co_await parts_.bodies.has_spare(context_, body));
+      if (!exists) body.clear_spare();
+      if (!exists) co_return Result<void>();
+    }
     const PutOptions options{.metadata = with_body_id({}, body.id())};
     const format::Body unverified;  // Its row keeps the checksums.
     co_return co_await write_spare(body, [&](const std::string& name) {

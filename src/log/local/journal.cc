@@ -55,7 +55,7 @@ Task<void> Journal::start(const Context& context, const Remainder& remainder) {
   applied_sequence_ = progress.sequence;
   last_sequence_ = std::max(progress.sequence, remainder.last_sequence);
   notes_ = remainder.notes;
-  unconfirmed_ = remainder.unconfirmed;
+  saved_unconfirmed_ = unconfirmed_ = progress.unconfirmed;
   std::vector<const format::Entry*> entries;
   for (const Remainder::Piece& piece : remainder.pieces) entries.push_back(&piece.committed.entry);
   GODWIT_CO_TRY(const States stored, co_await named_.look_up(context, entries));
@@ -270,7 +270,7 @@ void Journal::notify() {
 }
 
 void Journal::commit(std::uint64_t index) {
-  if (index > 0 && index != kEverything) unconfirmed_.clear();
+  if (index > 0) unconfirmed_.clear();
   if (std::exchange(committed_, index) < index && count_applicable() > 0) has_work_.notify_all();
 }
 
@@ -281,7 +281,8 @@ Task<void> Journal::flush(const Context& context) {
     add_written_keys(piece, unconfirmed_);
     return true;
   });
-  commit(kEverything);
+  committed_ = kEverything;
+  has_work_.notify_all();
   const Result<void> flushed = co_await wait_until(context, [this] { return steps_.empty(); });
   commit(0);
   co_return flushed;
@@ -333,6 +334,11 @@ asio::awaitable<void> Journal::run(Context context) {
 
 /// Applies the first `steps`.
 Task<void> Journal::apply(const Context& context, std::size_t steps) {
+  if (unconfirmed_ != saved_unconfirmed_) {
+    std::set<std::string> keys = unconfirmed_;
+    GODWIT_CO_CHECK(co_await parts_.catalog.set_unconfirmed(context, keys));
+    saved_unconfirmed_ = std::move(keys);
+  }
   std::vector<Pending*> entries;
   for (std::size_t i = 0; i < steps; ++i)
     std::ranges::copy(steps_[i].entries, std::back_inserter(entries));

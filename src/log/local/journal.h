@@ -166,6 +166,7 @@ class Journal {
   std::size_t secured_steps_ = 0;
   std::uint64_t committed_ = 0;
   std::set<std::string> unconfirmed_;
+  std::set<std::string> saved_unconfirmed_;  ///< in the catalog
   NamedBodies named_{parts_.catalog};
 
   EpochEnds received_;

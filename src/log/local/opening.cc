@@ -209,15 +209,18 @@ class Opening {
     context_.world().mark(is_kept ? "an opening keeps the catalog" : "an opening loads a catalog");
     log.remainder =
         entries_after(log.tail, is_kept ? known_.sequence : log.tail.checkpoint.sequence());
-    GODWIT_CO_CHECK(co_await apply_complete_entries(log.remainder));
-    // A primary's catalog has applied only commits.
+    // The catalog has applied only commits, except for the keys that it lists.
+    std::set<std::string> unconfirmed = known_.unconfirmed;
     const std::uint64_t confirmed = state == CatalogState::contained ? known_.sequence : 0;
     for (const format::Segment& segment : log.tail.segments) {
       for (const format::Entry& entry : segment.entries()) {
         if (entry.sequence() > std::max(confirmed, log.tail.checkpoint.sequence()))
-          add_written_keys(entry, log.remainder.unconfirmed);
+          add_written_keys(entry, unconfirmed);
       }
     }
+    if (unconfirmed != known_.unconfirmed)
+      GODWIT_CO_CHECK(co_await catalog_.set_unconfirmed(context_, unconfirmed));
+    GODWIT_CO_CHECK(co_await apply_complete_entries(log.remainder));
     GODWIT_CO_CHECK(co_await catalog_.set_user(context_, location(), log.run->id()));
     co_return log;
   }

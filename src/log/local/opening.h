@@ -32,8 +32,7 @@ struct Remainder {
   };
   std::vector<Piece> pieces = {};  ///< from the first incomplete entry on
   format::Notes notes = {};
-  std::uint64_t last_sequence = 0;         ///< also counts an entry that lacks its last piece
-  std::set<std::string> unconfirmed = {};  ///< see Journal
+  std::uint64_t last_sequence = 0;  ///< also counts an entry that lacks its last piece
 };
 
 struct OpenedLog {

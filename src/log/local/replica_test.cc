@@ -332,7 +332,14 @@ TEST_F(ReplicaTest, a_start_knows_the_keys_whose_writes_may_not_have_committed) 
   first.context = context.with_timeout(1s);
   ASSERT_FALSE(finish(first.write("k2", Verb::put, "in flight")));
   std::ignore = finish(kill(first));
-  EXPECT_THAT(start().replica->journal().unconfirmed(), ElementsAre("k2"));
+  for (int restart = 0; restart < 2; ++restart) {
+    Node& next = add_node();
+    next.database = engine.open(std::to_string(disk), {}).value();
+    const Replica::Resources resources{next.store, *next.database, failures};
+    next.replica = finish(Replica::open(context, resources, options)).value();
+    EXPECT_THAT(next.replica->journal().unconfirmed(), ElementsAre("k2"));
+    std::ignore = finish(kill(next));
+  }
 }
 
 TEST_F(ReplicaTest, short_processes_renew_an_old_log) {

@@ -18,7 +18,7 @@ bool Roster::grant_lease(const Peer& target) {
   Feed& feed = voters_.feed_of(target.name());
   if (!named_ || !has_name(*named_, target.name()) || is_changing_seats_ ||
       !voters_.requires_always(feed) || !feed.is_in_sync() || feed.is_stuck_for(kSuspicion) ||
-      feed.complete_index() < progress_.full_commit)
+      feed.lag() > kReadLease / 2 || feed.complete_index() < progress_.full_commit)
     return false;
   feed.status.leased_until = world_.mono_now() + kReadLease;
   return true;

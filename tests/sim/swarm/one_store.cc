@@ -120,10 +120,12 @@ asio::awaitable<std::optional<Violation>> OneStore::compare(std::string name, Co
     if (read == stored || may_be_encrypted || path.contains(kRefusedPrefix)) continue;
     const auto is_undecided_put = [&](const Operation& each) {
       return each.request.verb <= Verb::restore && !each.is_decided() &&
-             path_of(each.request) == path;
+             path_of(each.request) == path &&
+             (read.empty() || plain_content(each.request) == stored);
     };
-    // The body of a new key has its name before the commit, which needs the lost store.
-    if (!can_commit && read.empty() && std::ranges::any_of(client_.history(), is_undecided_put)) {
+    // The body of a new key has its name before the commit, which needs the lost store. That
+    // body can also keep a concurrent put from the name.
+    if (!can_commit && std::ranges::any_of(client_.history(), is_undecided_put)) {
       context_.world().mark("the body of an uncommitted write keeps its plain name");
       continue;
     }
