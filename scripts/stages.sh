@@ -127,6 +127,7 @@ stage_swarm() {
   step one_store "${campaign[@]}" --with one_store --seeds 1 100
   step local_targets "${campaign[@]}" --with local_targets --seeds 1 100
   step log_nodes "${campaign[@]}" --with log_nodes --seeds 1 100
+  step log_mesh "${campaign[@]}" --with log_mesh --seeds 1 50
   step log_jobs "${campaign[@]}" --with local_targets,lost_disks --seeds 1 200
   step log_writers "${campaign[@]}" --with local_targets,second_writer --seeds 1 50
   step log_restores "${campaign[@]}" --with local_targets,store_restored --seeds 1 20

@@ -12,6 +12,7 @@ import pytest
 
 from support import relay
 from support.commands import unwrapped
+from support.cores import IS_ON_LOG
 from support.daemon import GROUP, paths_below
 from support.fake_s3 import FakeS3, refuse
 from support.gateway import KEY, SECRET, client_of, noise, raises_s3_error
@@ -222,7 +223,7 @@ def test_several_groups_share_the_port_for_other_nodes(make_daemon, tmp_path):
     for group in "gh":
         daemons[1].wait_ready().wait_settled(f"/api/v1/groups/{group}")
         daemons[1].put("k", group.encode(), f"/api/v1/groups/{group}")
-        assert (tmp_path / f"{group}b/k").read_text() == group
+        eventually(lambda: (tmp_path / f"{group}b/k").read_text() == group, ignoring=[OSError])
     assert [daemon.stop() for daemon in daemons] == [0, 0]
 
 
@@ -352,7 +353,8 @@ class TestSeveralNodes:
                 assert body == fault.name.encode()
             group.wait_settled()
         assert survivor.status()["epoch"] == 1
-        assert {s3.list_objects_v2(Bucket=bucket)["KeyCount"] for bucket in BUCKETS} == {1}
+        if not IS_ON_LOG:  # There, a scan in the background follows every crash.
+            assert {s3.list_objects_v2(Bucket=bucket)["KeyCount"] for bucket in BUCKETS} == {1}
 
     def test_a_location_survives_a_takeover_with_its_reloaded_settings(self, make_group):
         group = make_group(shards=2, group=SEMI_SYNC)
@@ -530,7 +532,10 @@ class TestSeveralNodes:
         store.rules.append(lambda request: "=victim/" in request.headers["authorization"]
                            and refuse(500, "InternalError"))
         write_everywhere(victim.s3(), b"1", buckets)
-        assert set(group.owners()) == {survivor} and survivor.status()["epoch"] == 1
+        assert set(group.owners()) == {survivor}
+        # On the log, the role visits nyc if only nyc has received the write that failed.
+        eventually(lambda: {shard["primary"] for shard in survivor.status()["shards"]} == {"fra"})
+        assert survivor.status()["epoch"] == 1 or (IS_ON_LOG and "last_failover" not in survivor.status())
         store.rules.clear()
         group.wait_settled()
 

@@ -68,6 +68,7 @@ def test_two_sites_with_a_hosted_vault(sites, minio):
 
 def test_status_names_the_node_of_an_unreachable_vault(sites, minio):
     home, office = sites
+    wait_in_sync(sites)
     for site, successor in (home, "office"), (office, "home"):
         site.godwit("switchover", successor, "--yes", "--node", site.name)
         wait_in_sync(sites)
@@ -97,4 +98,5 @@ def test_two_disks_with_a_remote_node(sites):
 
     office.kill()
     write(home, "without-office")
-    assert {path.name for path in (disk2 / "docs").iterdir()} == {"first", "without-disk1", "without-office"}
+    written = {"first", "without-disk1", "without-office"}
+    eventually(lambda: {path.name for path in (disk2 / "docs").iterdir()} == written)

@@ -262,8 +262,9 @@ bool has_failed_database(const GroupStatus& status, const GroupConfig& config) {
   const auto is_remote = [&](const auto& store) {
     return store.name == status.primary && !store.catalog.empty();
   };
-  return status.refusal && status.refusal->store.empty() &&
-         std::ranges::any_of(config.stores, is_remote);
+  const bool has_failed = (status.refusal && status.refusal->store.empty()) ||
+                          status.primary_error.contains("the catalog's database");
+  return has_failed && std::ranges::any_of(config.stores, is_remote);
 }
 
 std::optional<Remedy> remedy_for_database(const GroupStatus& status, const GroupConfig& config) {

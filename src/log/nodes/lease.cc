@@ -14,6 +14,10 @@ constexpr Duration kBilledRenewalInterval = 1s;
 constexpr Duration kBilledRetryInterval = 5s;
 constexpr Duration kBilledPollInterval = 30s;
 
+bool has_store(const std::list<Member>& stores, const std::string& name) {
+  return std::ranges::count(stores, name, &Member::name) > 0;
+}
+
 }  // namespace
 
 std::chrono::seconds lease_period(const FailoverConfig& failover) {
@@ -31,14 +35,16 @@ std::chrono::seconds Lease::patience() const {
   return std::max(shortest_period_, patience_with(coordinator()));
 }
 
-/// Counts the other nodes with a seat, on which all nodes agree whatever their configs.
+/// Counts the other nodes' stores with a seat, on which all nodes agree whatever their configs.
 std::ptrdiff_t Lease::count_seats() const {
   return std::ranges::count_if(parts_.others, &RemoteNode::has_seat);
 }
 
 // The primary's side.
 
-bool Lease::is_primary() const { return state().epoch > 0 && state().primary == parts_.store; }
+bool Lease::is_primary() const {
+  return state().epoch > 0 && has_store(parts_.own, state().primary);
+}
 
 bool Lease::is_replaced() const { return replaced_ == std::pair(state().epoch, state().lease); }
 
@@ -56,7 +62,7 @@ Result<void> Lease::check_serving() const {
       state().epoch == 0
           ? "no node knows yet which store is the primary"
           : fmt::format("the primary {} has no lease and cannot reach all other nodes",
-                        parts_.store);
+                        state().primary);
   if (error_)
     reason +=
         fmt::format("; {}: {}", coordinator().is_billed() ? "witness" : "etcd", error_->message());
@@ -90,7 +96,7 @@ Task<void> Lease::confirm(const Context& context, MonoTime time) {
   co_return fail(
       Error(Code::unavailable,
             fmt::format("the primary {} reaches too few nodes and cannot confirm its lease: {}",
-                        parts_.store, held.error().message()))
+                        state().primary, held.error().message()))
           .caused_by(held.error()));
 }
 
@@ -173,7 +179,7 @@ Task<void> Lease::acquire(const Context& context) {
   const MonoTime requested = world_.mono_now();
   GODWIT_CO_TRY(const LeaseId lease, co_await coordinator().grant_lease(limited, period));
   const Roles::Edit record = [&](GroupState& state) -> Result<void> {
-    if (state.primary != parts_.store || is_replacing_) return {};
+    if (!has_store(parts_.own, state.primary) || is_replacing_) return {};
     state.lease = lease;
     state.successor.clear();
     return {};
@@ -204,13 +210,19 @@ bool Lease::finds_primary_dead() const {
 
 bool Lease::is_primary_dead() const {
   if (!finds_primary_dead() || named_in(state()).empty()) return false;
-  const auto agreeing = std::ranges::count_if(parts_.others, [this](const RemoteNode& other) {
-    return other.has_seat && other.is_responsive() &&
-           other.contact().state_digest == parts_.roles.digest() &&
-           other.contact().heartbeat.finds_primary_dead;
-  });
-  // The other nodes include the primary's but not this one, and so are as many as the targets.
-  return 2 * (1 + agreeing) > count_seats();
+  // The primary counts the stores with a seat at the other nodes, and this node does the same.
+  auto agreeing = std::max<std::ptrdiff_t>(std::ranges::count_if(parts_.own, &Member::has_seat), 1);
+  std::ptrdiff_t seats = agreeing;
+  const std::string& lost = primary()->options().node;
+  for (const RemoteNode& other : parts_.others) {
+    if (!other.has_seat || &other == primary() || (!lost.empty() && other.options().node == lost))
+      continue;
+    ++seats;
+    agreeing += static_cast<int>(other.is_responsive() &&
+                                 other.contact().state_digest == parts_.roles.digest() &&
+                                 other.contact().heartbeat.finds_primary_dead);
+  }
+  return 2 * agreeing > seats;
 }
 
 bool Lease::is_primary_lost() const {

@@ -3,6 +3,7 @@
 #include <list>
 
 #include "log/nodes/remote_node.h"
+#include "log/primary/member.h"
 
 // Decides when the primary may serve, and when it may be replaced. The promises of the targets
 // already keep a replaced primary from committing with them. Two rules also keep it from serving
@@ -31,7 +32,7 @@ class Lease {
   struct Parts {
     Roles& roles;
     std::list<RemoteNode>& others;
-    std::string store;  ///< of this node
+    const std::list<Member>& own;
     std::function<void()> on_change;
   };
 

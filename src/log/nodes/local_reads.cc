@@ -4,8 +4,15 @@
 
 namespace godwit::log {
 
+void LocalReads::set_store(const Member& store) {
+  store_ = &store;
+  since_ = world_.mono_now();
+  replies_.clear();
+}
+
 void LocalReads::add(MonoTime asked, const ReadGrant& grant) {
   constexpr std::size_t kMaxReplies = 256;
+  if (asked <= since_) return;
   replies_.push_back({asked, grant});
   const Reply* const newest = reached();
   while (newest != nullptr && &replies_.front() != newest) replies_.pop_front();
@@ -14,9 +21,9 @@ void LocalReads::add(MonoTime asked, const ReadGrant& grant) {
 }
 
 const LocalReads::Reply* LocalReads::reached() const {
-  if (!store_.is_readable() || !store_.serves_reads()) return nullptr;
+  if (!store_->is_readable() || !store_->serves_reads()) return nullptr;
   for (const Reply& reply : std::views::reverse(replies_)) {
-    if (store_.follower().has_reached(reply.grant.visible)) return &reply;
+    if (store_->follower().has_reached(reply.grant.visible)) return &reply;
   }
   return nullptr;
 }

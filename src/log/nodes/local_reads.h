@@ -29,8 +29,10 @@ class LocalReads {
  public:
   /// `store` must outlive this object. A `max_staleness` of 0 allows no stale reads.
   LocalReads(World& world, const Member& store, Duration max_staleness)
-      : world_(world), store_(store), max_staleness_(max_staleness) {}
+      : world_(world), store_(&store), max_staleness_(max_staleness) {}
 
+  /// Forgets all replies, because the heartbeats now speak for `store`.
+  void set_store(const Member& store);
   /// Takes the reply to the heartbeat that was sent at `asked`.
   void add(MonoTime asked, const ReadGrant& grant);
 
@@ -48,7 +50,8 @@ class LocalReads {
   [[nodiscard]] const Reply* reached() const;
 
   World& world_;
-  const Member& store_;
+  const Member* store_;
+  MonoTime since_{};  ///< Earlier heartbeats were about another store.
   const Duration max_staleness_;
   std::deque<Reply> replies_;  ///< oldest first
 };

@@ -10,15 +10,18 @@ using namespace std::chrono_literals;
 
 Task<void> NodeSet::Moves::act() {
   if (set_.duty_ != Duty::following && set_.duty_epoch_ != from_.epoch) co_await resign();
+  set_.update_members();
+  Member& front = set_.front();
   GODWIT_CO_CHECK(check_not_displaced(set_.members_));
   if (set_.has_primary() && set_.duty_ == Duty::following) {
     set_.duty_ = Duty::preparing;
     set_.duty_epoch_ = from_.epoch;
-    set_.local().set_check_interval(set_.options_.failover.check_interval);
+    front.set_check_interval(set_.options_.failover.check_interval);
   }
-  const bool is_lost = set_.has_primary()
-                           ? set_.local().is_down_for(set_.options_.failover.detection_window)
-                           : set_.local().has_seat && set_.lease_.is_primary_lost();
+  const bool is_lost =
+      set_.has_primary()
+          ? front.is_down_for(set_.options_.failover.detection_window)
+          : std::ranges::any_of(set_.members_, &Member::has_seat) && set_.lease_.is_primary_lost();
   if (is_lost) {
     GODWIT_CO_CHECK(check_automatic_failover());
     const MoveOptions automatic{.kind = MoveKind::failover, .automatic = true};
@@ -26,12 +29,11 @@ Task<void> NodeSet::Moves::act() {
     // An attempt that comes too early, or just too late, is no obstacle.
     const Duration patience = 3 * set_.lease_.patience();
     const bool has_lasted =
-        set_.has_primary() ? set_.local().is_down_for(patience) : set_.lease_.silence() > patience;
+        set_.has_primary() ? front.is_down_for(patience) : set_.lease_.silence() > patience;
     if (moved || (moved.error().retry() == Retry::later && !has_lasted)) co_return Result<void>();
     co_return fail(moved.error());
   }
-  if (!set_.has_primary() || !set_.local().is_available() || set_.has_stopped_)
-    co_return Result<void>();
+  if (!set_.has_primary() || !front.is_available() || set_.has_stopped_) co_return Result<void>();
   if (!set_.leader_ || set_.is_superseded_) {
     const Result<void> begun = co_await take_up();
     if (!begun && !from_.successor.empty()) GODWIT_CO_CHECK(co_await consider_offer());
@@ -43,7 +45,7 @@ Task<void> NodeSet::Moves::act() {
 asio::awaitable<void> NodeSet::Moves::resign() {
   set_.duty_ = Duty::resigning;
   co_await set_.end_epoch();
-  set_.local().set_check_interval(std::nullopt);
+  for (Member& member : set_.members_) member.set_check_interval(std::nullopt);
   set_.candidacy_.reset();
   set_.duty_ = Duty::following;
   if (set_.observers_.on_epoch) set_.observers_.on_epoch();
@@ -242,7 +244,7 @@ Task<MoveReport> NodeSet::Moves::appoint(const Move& move) {
   };
   const Roles::Edit edit = [&](GroupState& state) -> Result<void> {
     if (has_happened(state)) return {};
-    const bool is_own = from_.primary == set_.local().name();
+    const bool is_own = set_.find(from_.primary).has_value();
     const bool is_failover = move.options.kind == MoveKind::failover;
     // Until a failover is recorded, the leader may drop the successor, and commit without it.
     if (state.epoch != from_.epoch || state.log_epoch != from_.log_epoch ||
@@ -301,6 +303,16 @@ Task<MoveReport> NodeSet::Moves::switch_over(const MoveOptions& options) {
   co_return moved;
 }
 
+Task<MoveReport> NodeSet::Moves::stay(const MoveOptions& options) {
+  const Roles::Edit edit = [this](GroupState& state) -> Result<void> {
+    if (state.epoch != from_.epoch) return fail(primary_has_moved());
+    for (MemberState& member : state.members) member.is_displaced = false;
+    return {};
+  };
+  if (!options.dry_run) GODWIT_CO_CHECK(co_await set_.roles_.change(context(), edit));
+  co_return MoveReport{from_.primary, from_.primary, from_.epoch};
+}
+
 Result<void> NodeSet::Moves::check_automatic_failover() const {
   if (!set_.policy().fails_over) return fail(Code::unavailable, "automatic failover is off");
   if (from_.failover_is_paused) return fail(Code::unavailable, "an operator has paused failovers");
@@ -355,11 +367,10 @@ Task<MoveReport> NodeSet::Moves::fail_over(const MoveOptions& options) {
 /// Asks a primary that holds its lease to step down, if only the other stores could commit.
 Task<void> NodeSet::Moves::offer(const Succession& plan, std::span<const Candidate> stores) {
   const Policy& policy = set_.policy();
-  const auto reached = std::ranges::count_if(stores, &Candidate::is_reached);
+  const auto reached = count_copies(stores, &Candidate::is_reached);
   const MonoTime now = set_.world_.mono_now();
-  if (policy.may_commit_alone() || now < set_.next_offer_ ||
-      std::cmp_less_equal(reached, policy.min_sync_replicas) || !context().check() ||
-      set_.lease_.silence() < lease_period(set_.options_.failover) + 1s)
+  if (policy.may_commit_alone() || now < set_.next_offer_ || reached <= policy.min_sync_replicas ||
+      !context().check() || set_.lease_.silence() < lease_period(set_.options_.failover) + 1s)
     co_return Result<void>();
   // A primary that can still commit declines every offer, so the offers become ever rarer.
   set_.next_offer_ = now + std::clamp<Duration>(set_.lease_.silence() / 4, 1s, 1min);
@@ -395,7 +406,8 @@ Task<void> NodeSet::Moves::consider_offer() {
 Task<void> NodeSet::Moves::return_role() {
   const std::string to = set_.due_switchover(from_, from_.wanted);
   const auto node = std::ranges::find(set_.others_, to, &RemoteNode::name);
-  if (to.empty() || node->contact().heartbeat.is_stopping) co_return Result<void>();
+  if (to.empty() || (node != set_.others_.end() && node->contact().heartbeat.is_stopping))
+    co_return Result<void>();
   const MoveOptions options{
       .to = to, .automatic = true, .is_temporary = !from_.wanted.empty(), .patience = 4s};
   const Result<MoveReport> moved = co_await switch_over(options);

@@ -16,6 +16,8 @@ class NodeSet::Moves {
   [[nodiscard]] Task<void> act();
   [[nodiscard]] Task<MoveReport> switch_over(const MoveOptions& options);
   [[nodiscard]] Task<MoveReport> fail_over(const MoveOptions& options);
+  /// Cancels the pending failback.
+  [[nodiscard]] Task<MoveReport> stay(const MoveOptions& options);
 
  private:
   /// One change of the primary.

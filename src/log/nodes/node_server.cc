@@ -49,9 +49,10 @@ replica::Operation operation_of(const WriteCall& call, transfer::PrefetchedBody&
 /// One call of another node.
 class NodeServer::Call {
  public:
-  Call(NodeServer& server, http::Exchange& exchange)
+  Call(NodeServer& server, Member& store, http::Exchange& exchange)
       : server_(server),
         stores_(server.parts_.stores),
+        store_(store),
         own_(server.parts_.own),
         exchange_(exchange),
         body_(exchange),
@@ -83,6 +84,11 @@ class NodeServer::Call {
         {"records", &serve<&Call::records>},
         {"move", &serve<&Call::move>},
         {"admin", &serve<&Call::administer>}};
+    // A sibling keeps the node running although this store has never opened.
+    const bool needs_follower =
+        name == "compare" || name == "append" || name == "stage" || name == "await_install";
+    if (needs_follower && store_.replica() == nullptr)
+      co_return fail(Error(Code::unavailable, "the store is not open").with(Outcome::not_applied));
     const auto handler = handlers.find(name);
     if (handler != handlers.end()) co_return co_await handler->second(*this);
     co_return fail(
@@ -127,7 +133,7 @@ class NodeServer::Call {
       Reply<typename Types::Value> reply{};
       if (Result<void> done = co_await (call.*handler)(arguments, reply.value); !done)
         reply.error = std::move(done).error();
-      reply.sender = call.caller_->introduce();
+      reply.sender = call.caller_->introduce(call.store_.name());
       co_return codec::encode(reply);
     };
     if constexpr (sends_object) {
@@ -144,26 +150,26 @@ class NodeServer::Call {
 
   Task<void> heartbeat(Heartbeat& theirs, Heartbeat& own) {
     GODWIT_CO_CHECK(caller_->hear(sender_, std::move(theirs), /*is_request=*/true));
-    own = stores_.heartbeat();
+    own = stores_.heartbeat(store_.name());
     own.follows = stores_.lease().primary() == caller_ && stores_.lease().follows();
     own.reads = stores_.grant_reads(*caller_);
     co_return Result<void>();
   }
 
   Task<void> describe(Nothing& /*arguments*/, LogState& log) {
-    GODWIT_CO_TRY(log, co_await stores_.local().describe(context_));
+    GODWIT_CO_TRY(log, co_await store_.describe(context_));
     co_return Result<void>();
   }
 
   Task<void> promise(Epoch& epoch, LogState& log) {
-    GODWIT_CO_CHECK(co_await stores_.await_following(context_, *caller_));
+    GODWIT_CO_CHECK(co_await stores_.await_following(context_, store_, *caller_));
     const CancelScope in_epoch(context_, stores_.roles().until_move());
     GODWIT_CO_TRY(log, co_await follower().promise(in_epoch.context(), epoch));
     co_return Result<void>();
   }
 
   Task<void> join(Join& join, LogState& log) {
-    GODWIT_CO_CHECK(co_await stores_.await_following(context_, *caller_));
+    GODWIT_CO_CHECK(co_await stores_.await_following(context_, store_, *caller_));
     const CancelScope in_epoch(context_, stores_.roles().until_move());
     GODWIT_CO_TRY(log, co_await follower().join(in_epoch.context(), join));
     co_return Result<void>();
@@ -178,7 +184,7 @@ class NodeServer::Call {
   Task<void> append(Append& message, Nothing& /*value*/) {
     const bool is_awaited = message.is_awaited;
     GODWIT_CO_CHECK(co_await follower().append(context_, std::move(message)));
-    if (is_awaited) GODWIT_CO_CHECK(co_await stores_.replica().journal().secure(context_));
+    if (is_awaited) GODWIT_CO_CHECK(co_await store_.replica()->journal().secure(context_));
     co_return Result<void>();
   }
 
@@ -195,18 +201,20 @@ class NodeServer::Call {
   }
 
   Task<void> keep_for_review(format::Row& item, Nothing& /*value*/) {
-    return stores_.local().keep_for_review(context_, item);
+    return store_.keep_for_review(context_, item);
   }
 
   Task<void> open_body(BodyQuery& query, ObjectInfo& info) {
-    GODWIT_CO_TRY(GetResult object,
-                  co_await stores_.local().open_body(context_, query.body, query.range));
+    GODWIT_CO_TRY(GetResult object, co_await store_.open_body(context_, query.body, query.range));
     info = object.info;
     co_return co_await download_.prepare(std::move(object), query.range);
   }
 
-  Task<void> extend(http::PermitExtension& extension, Nothing& /*value*/) {
-    return caller_->extend(extension);
+  /// The permit is that of a call to the named store, which may be a sibling of the caller.
+  Task<void> extend(std::pair<std::string, http::PermitExtension>& arguments, Nothing& /*value*/) {
+    const auto callee = std::ranges::find(stores_.others(), arguments.first, &RemoteNode::name);
+    if (callee == stores_.others().end()) co_return fail(primary_has_moved());
+    co_return co_await callee->extend(arguments.second);
   }
 
   // The calls of clients.
@@ -241,7 +249,7 @@ class NodeServer::Call {
         server_.world_, body_,
         attributes.awaits_digest() ? attributes.kind : transfer::ChecksumKind::none);
     write.options.receipt = &receipt;
-    const auto permit = caller_->hold(call.permit);
+    const auto permit = caller_->hold(call.permit, store_.name());
     const bool is_streamed = write.put && write.put->is_streamed;
     group::GroupInterface* group = &own_;
     if (is_streamed) group = &server_.parts_.group;
@@ -306,7 +314,7 @@ class NodeServer::Call {
       co_return fail(Code::unavailable, "the node is starting, or is not a daemon");
     std::optional<http::Envelope> envelope = http::Envelope::decode(call.arguments.envelope);
     if (!envelope) co_return fail(codec::malformed());
-    const auto permit = caller_->hold(call.permit);
+    const auto permit = caller_->hold(call.permit, store_.name());
     http::EnvelopeExchange request(exchange_, *std::move(envelope), permit);
     GODWIT_CO_CHECK(co_await request.prefetch(kMiB));
     body_.is_reading = false;
@@ -321,14 +329,14 @@ class NodeServer::Call {
     const auto header = exchange_.head().headers.find(http::kArgumentsHeader).value_or("");
     GODWIT_CO_TRY(auto call, decode<Forwarded<EnvelopeCall>>(from_base64(header).value_or("")));
     const group::RequestChannel::Handler& handler = server_.parts_.group.handler();
-    const auto permit = call.permit.id != 0 ? caller_->hold(call.permit) : nullptr;
+    const auto permit = call.permit.id != 0 ? caller_->hold(call.permit, store_.name()) : nullptr;
     if (handler && stores_.has_primary() && (!permit || co_await permit->activate()))
       co_await handler(exchange_, std::move(call.arguments.envelope), permit);
     if (!exchange_.has_responded()) co_await http::refuse_call(exchange_, http::kDeclinedStatus);
     co_return Result<void>();
   }
 
-  [[nodiscard]] Follower& follower() const { return stores_.local().follower(); }
+  [[nodiscard]] Follower& follower() const { return store_.follower(); }
 
   /// Counts a call for `drain`.
   struct ClientCall {
@@ -342,6 +350,7 @@ class NodeServer::Call {
 
   NodeServer& server_;
   NodeSet& stores_;
+  Member& store_;  ///< that the call addresses
   PrimaryGroup& own_;
   http::Exchange& exchange_;
   RequestBody body_;
@@ -359,11 +368,13 @@ asio::awaitable<void> NodeServer::answer(http::Exchange& exchange) {
   if (login.result != http::Login::Result::accepted)
     co_return co_await http::refuse_call(exchange, 401);
   if (!head.target.starts_with(parts_.path)) co_return co_await http::refuse_call(exchange, 404);
-  Call call(*this, exchange);
+  std::string_view name = std::string_view(head.target).substr(parts_.path.size());
+  const Result<Member*> store = parts_.stores.find(std::string(take_until(name, '/')));
+  if (!store) co_return co_await http::refuse_call(exchange, 404);
+  Call call(*this, **store, exchange);
   Result<void> answered =
       http::check_protocols(head.headers.find(http::kProtocolHeader).value_or(""), kProtocols);
-  if (answered)
-    answered = co_await call.answer(std::string_view(head.target).substr(parts_.path.size()));
+  if (answered) answered = co_await call.answer(name);
   if (!answered && !exchange.has_responded())
     co_await http::refuse_call(exchange, answered.error());
 }

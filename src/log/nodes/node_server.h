@@ -17,7 +17,7 @@ class NodeServer {
     NodeSet& stores;
     PrimaryGroup& own;
     NodeGroup& group;
-    std::string path;  ///< precedes the name of each call
+    std::string path;  ///< precedes "STORE/CALL"
   };
 
   NodeServer(World& world, Parts parts, std::string token)

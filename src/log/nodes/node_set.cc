@@ -9,16 +9,16 @@ namespace godwit::log {
 
 using namespace std::chrono_literals;
 
-NodeSet::NodeSet(World& world, const Setup& own, Cluster cluster, const ReplicaSetOptions& options,
-                 FailureLog& failures)
-    : ReplicaSet(world, {&own, 1}, options, failures),
+NodeSet::NodeSet(World& world, std::span<const Setup> own, Cluster cluster,
+                 const ReplicaSetOptions& options, FailureLog& failures)
+    : ReplicaSet(world, own, options, failures),
       config_(std::move(cluster.config)),
       transports_(cluster.transports),
       process_(world.random()),
       roles_(world, cluster.coordinator,
-             {own.options.replica.group, config_.stores.front(), cluster.is_shared,
+             {own.front().options.replica.group, config_.stores.front(), cluster.is_shared,
               std::bind_front(&NodeSet::on_state, this)}),
-      lease_(world, {roles_, others_, local().name(), [this] { changed_.notify_all(); }}, policy(),
+      lease_(world, {roles_, others_, members_, [this] { changed_.notify_all(); }}, policy(),
              options.failover),
       reads_(world, local(), options.max_staleness),
       served_(world.mono_now()) {
@@ -31,6 +31,7 @@ NodeSet::NodeSet(World& world, const Setup& own, Cluster cluster, const ReplicaS
 
 Task<void> NodeSet::start(const Context& context) {
   GODWIT_CO_CHECK(co_await open_members(context));
+  if (members_.size() > 1) reads_.set_store(local());
   served_ = world_.mono_now();
   for (RemoteNode& other : others_) loops_.spawn(other.run(background_));
   loops_.spawn(lease_.run(background_));
@@ -40,13 +41,19 @@ Task<void> NodeSet::start(const Context& context) {
 }
 
 std::vector<Peer*> NodeSet::peers() {
-  std::vector<Peer*> all{local_};
+  std::vector<Peer*> all;
+  for (Member& member : members_) all.push_back(&member);
   for (RemoteNode& other : others_) all.push_back(&other);
   std::ranges::sort(all, {}, [this](const Peer* store) {
     return std::tuple(store->name() != state().primary,
                       std::ranges::find(config_.stores, store->name()), store->name());
   });
   return all;
+}
+
+Member& NodeSet::front() {
+  const auto primary = std::ranges::find(members_, state().primary, &Member::name);
+  return primary != members_.end() ? *primary : local();
 }
 
 // Changes of the stores.
@@ -60,6 +67,42 @@ Result<void> NodeSet::reconfigure(Cluster::Config config) {
   config_ = std::move(config);
   update_nodes();
   return {};
+}
+
+Task<void> NodeSet::add(const Context& context, const Setup& store) {
+  // A store of that name that has left may still use the catalog.
+  GODWIT_CO_CHECK(co_await changed_.wait_until(context, [&] {
+    return std::ranges::none_of(former_members_, [&store](const Member& member) {
+      return member.name() == store.options.replica.store && member.is_open();
+    });
+  }));
+  Member& member = members_.emplace_back(
+      world_, *this, Replica::Resources{store.store, store.database, failures_}, store.options);
+  member.has_seat = false;
+  loops_.spawn(member.run(background_));
+  co_return Result<void>();
+}
+
+/// Makes `local` the primary, or else a working store, and closes the stores that have left.
+/// REQUIRES: the caller has the turn.
+void NodeSet::update_members() {
+  const auto rank = [this](const Member& store) {
+    return std::tuple(store.replica() != nullptr, store.name() == state().primary,
+                      !store.is_leaving, store.is_readable(), !store.is_filling(),
+                      !store.options().is_read_replica, &store == local_);
+  };
+  Member& best = *std::ranges::max_element(members_, {}, rank);
+  if (!leader_ && std::exchange(local_, &best) != &best) {
+    reads_.set_store(best);
+    if (observers_.on_epoch) observers_.on_epoch();
+  }
+  for (auto next = members_.begin(); next != members_.end();) {
+    const auto member = next++;
+    if (member->has_seat || !member->is_leaving || &*member == local_) continue;
+    former_members_.splice(former_members_.end(), members_, member);
+    update_targets();
+    member->close_soon(Member::Sequel::leave);
+  }
 }
 
 void NodeSet::set_token(const std::string& token) {
@@ -79,13 +122,14 @@ void NodeSet::update_nodes() {
   for (auto next = others_.begin(); next != others_.end();) {
     const auto node = next++;
     const bool is_listed = has_name(config_.stores, node->name());
-    if (is_listed ? !node->contact().is_omitted : has_seat(node->name())) continue;
+    const bool stays = is_listed ? !node->contact().is_omitted : has_seat(node->name());
+    if (stays && !find(node->name())) continue;
     ended.push_back(&*node);
     former_others_.splice(former_others_.end(), others_, node);
   }
   const auto add = [&](const NodeAddress& address) {
     const std::string& name = address.store.replica.store;
-    if (name == local().name() || std::ranges::count(others_, name, &RemoteNode::name) > 0) return;
+    if (find(name) || std::ranges::count(others_, name, &RemoteNode::name) > 0) return;
     begun.push_back(&others_.emplace_back(world_, *this, transports_, address,
                                           options_.failover.check_timeout,
                                           lease_period(options_.failover)));
@@ -139,12 +183,15 @@ void NodeSet::on_message(RemoteNode& node, bool is_heartbeat) {
   const RemoteNode::Contact& contact = node.contact();
   const bool is_primary_failing =
       &node == lease_.primary() && contact.failure && node.fault() == nullptr;
-  if (contact.heartbeat.wants_check || is_primary_failing) local().check_soon();
+  if (contact.heartbeat.wants_check || is_primary_failing) {
+    for (Member& member : members_) member.check_soon();
+  }
   changed_.notify_all();
 }
 
 void NodeSet::on_state(const GroupState& before) {
-  local().set_paused(state().member(local().name()).is_paused && !has_primary());
+  for (Member& member : members_)
+    member.set_paused(state().member(member.name()).is_paused && member.name() != state().primary);
   for (const Peer* const store : peers()) {
     const bool has_seat = has_seat_in(state(), store->name());
     if (before.log_epoch > 0 && has_seat_in(before, store->name()) != has_seat)
@@ -165,16 +212,18 @@ void NodeSet::on_state(const GroupState& before) {
   observers_.on_move(report);
 }
 
-Sender NodeSet::introduce() {
-  return {.store = local().name(),
+Sender NodeSet::introduce(const std::string& store) {
+  const Result<Member*> member = store.empty() ? &front() : find(store);  // A store may have left.
+  return {.store = member ? (*member)->name() : store,
           .clock = {process_, world_.mono_now().time_since_epoch()},
           .count = ++messages_,
-          .follower = local().state(),
+          .follower = member ? (*member)->state() : FollowerState(),
           .state_digest = roles_.digest()};
 }
 
-Heartbeat NodeSet::heartbeat() {
-  Heartbeat own{.report = local().report(),
+Heartbeat NodeSet::heartbeat(const std::string& store) {
+  const Member& member = store.empty() ? front() : *find(store).value_or(&front());
+  Heartbeat own{.report = member.report(),
                 .finds_primary_dead = lease_.finds_primary_dead(),
                 .is_stopping = is_stopping_,
                 .settings = config_.settings,
@@ -182,9 +231,10 @@ Heartbeat NodeSet::heartbeat() {
                 .secret_ids = secret_ids};
   // The configured primary matters only to a node that begins the first epoch.
   if (state().epoch > 1) own.settings.erase("primary");
-  own.report.reads_locally = !has_primary() && (reads_.is_leased() || reads_.is_recent());
-  if (const Error* const fault = local().fault()) own.fault = *fault;
-  if (!has_primary()) return own;
+  own.report.reads_locally =
+      !has_primary() && &member == local_ && (reads_.is_leased() || reads_.is_recent());
+  if (const Error* const fault = member.fault()) own.fault = *fault;
+  if (!has_primary() || &member != &front()) return own;
   own.replication = replication();
   if (obstacle_ && own.fault) own.failover_hold = obstacle_->message();
   if (Result<void> ready = check_ready(Purpose::read); !ready) own.unserved = ready.error();
@@ -249,7 +299,8 @@ void NodeSet::add_roles(GroupStatus& status) const {
   for (TargetStatus& target : status.targets) {
     if (!target.is_known && state().member(target.name).is_in_sync())
       target.standing = Standing::in_sync;
-    if (!target.is_remote) target.reads_locally = reads_.is_leased() || reads_.is_recent();
+    if (target.name == local().name())
+      target.reads_locally = reads_.is_leased() || reads_.is_recent();
   }
   std::optional<Error> unserved;
   if (const RemoteNode* const primary = lease_.primary()) {
@@ -275,7 +326,10 @@ Result<void> NodeSet::check_ready(Purpose purpose) const {
       (purpose == Purpose::read ? duty_ == Duty::leading || duty_ == Duty::reading
                                 : duty_ == Duty::leading && !is_moving_ && !has_stopped_);
   if (is_ready) return {};
-  return fail(obstacle_.value_or(Error(Code::unavailable, "the primary is not ready yet")));
+  if (!obstacle_) return fail(Code::unavailable, "the primary is not ready yet");
+  // A client would take the failed condition of a succession for the condition of its own write.
+  if (obstacle_->code() != Code::precondition_failed) return fail(*obstacle_);
+  return fail(Error(Code::unavailable, obstacle_->message()).caused_by(*obstacle_));
 }
 
 /// Returns false once a failover, or the start of an epoch, should have ended.
@@ -352,14 +406,16 @@ Task<RemoteNode*> NodeSet::locate(const Context& context) {
   co_return nullptr;
 }
 
-Task<void> NodeSet::await_following(const Context& context, const Peer& primary) {
+Task<void> NodeSet::await_following(const Context& context, const Member& store,
+                                    const Peer& primary) {
   const auto is_primary = [&] { return state().epoch > 0 && state().primary == primary.name(); };
   GODWIT_CO_CHECK(co_await changed_.wait_until(
       context, [&] { return !is_primary() || duty_ == Duty::following; }));
   if (!is_primary()) co_return fail(primary_has_moved());
-  if (local().is_available()) co_return Result<void>();
-  co_return fail(local().fault() != nullptr ? *local().fault()
-                                            : Error(Code::unavailable, "the store is paused"));
+  if (store.is_available()) co_return Result<void>();
+  co_return fail(store.fault() != nullptr
+                     ? *store.fault()
+                     : Error(Code::unavailable, "the store is paused or opening"));
 }
 
 // Operators.
@@ -384,6 +440,8 @@ Task<MoveReport> NodeSet::move_primary(const Context& context, const MoveOptions
   }
   const std::uint32_t epoch = state().epoch;
   GODWIT_CO_TRY(KeyLocks::Held turn, co_await turn_.acquire(context, {}));
+  if (cancels_failback(options_.failover, state(), state().primary, options))
+    co_return co_await Moves(*this, context).stay(options);
   if (state().epoch != epoch || options.to == state().primary)
     co_return fail(Code::precondition_failed, fmt::format("'{}' is the primary", state().primary));
   Moves moves(*this, context);

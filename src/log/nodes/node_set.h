@@ -3,7 +3,7 @@
 #include "log/nodes/lease.h"
 #include "log/primary/replica_set.h"
 
-// The stores of a group with one store per node. README.md describes how the primary changes.
+// The stores of a group of several nodes. README.md describes how the primary changes.
 namespace godwit::log {
 
 /// The other nodes of a group. All references must outlive the set.
@@ -23,8 +23,8 @@ struct Cluster {  // NOLINT(*-member-init): an aggregate of references has no de
 /// Thread safety: engine executor only; calls may run concurrently.
 class NodeSet final : public ReplicaSet, public ThisNode {
  public:
-  NodeSet(World& world, const Setup& own, Cluster cluster, const ReplicaSetOptions& options,
-          FailureLog& failures);
+  NodeSet(World& world, std::span<const Setup> own, Cluster cluster,
+          const ReplicaSetOptions& options, FailureLog& failures);
 
   Task<void> start(const Context& context) override;
   std::vector<Peer*> peers() override;
@@ -40,14 +40,17 @@ class NodeSet final : public ReplicaSet, public ThisNode {
   Task<void> pause_target(const Context& context, const std::string& name, bool is_paused) override;
 
   Roles& roles() override { return roles_; }
-  Sender introduce() override;
-  Heartbeat heartbeat() override;
+  Sender introduce(const std::string& store) override;
+  Heartbeat heartbeat(const std::string& store) override;
   void on_message(RemoteNode& node, bool is_heartbeat) override;
   void on_grant(MonoTime asked, const ReadGrant& grant) override { reads_.add(asked, grant); }
 
   /// Connects to the new nodes of `config`. An omitted node stays until it has lost its seat.
   /// Errors: precondition_failed if `config` omits the primary.
   [[nodiscard]] Result<void> reconfigure(Cluster::Config config);
+  /// Opens a further store of this node, which `reconfigure` must then list. Errors: those of
+  /// `context`.
+  [[nodiscard]] Task<void> add(const Context& context, const Setup& store);
   void set_token(const std::string& token);
   /// Returns this node's part of the reply to a heartbeat of `node`, if it serves as the primary.
   [[nodiscard]] std::optional<ReadGrant> grant_reads(const RemoteNode& node);
@@ -58,9 +61,10 @@ class NodeSet final : public ReplicaSet, public ThisNode {
   /// Waits until the primary may serve. Returns its node, or null for this one.
   /// Errors, all not applied: unavailable; those of `context`.
   [[nodiscard]] Task<RemoteNode*> locate(const Context& context);
-  /// Waits until this node's store may follow `primary`. Errors: unavailable unless that store is
+  /// Waits until `store` may follow `primary`. Errors: unavailable unless that store is
   /// the primary; those of `context`.
-  [[nodiscard]] Task<void> await_following(const Context& context, const Peer& primary);
+  [[nodiscard]] Task<void> await_following(const Context& context, const Member& store,
+                                           const Peer& primary);
 
   /// Passes the role of primary on, because this node is about to stop.
   [[nodiscard]] asio::awaitable<void> hand_over(const Context& context);
@@ -83,11 +87,14 @@ class NodeSet final : public ReplicaSet, public ThisNode {
   };
 
   [[nodiscard]] const GroupState& state() const { return roles_.state(); }
+  /// Returns the store for which this node speaks: the primary if that is here, or else `local`.
+  [[nodiscard]] Member& front();
   [[nodiscard]] Result<void> check_ready(Purpose purpose) const;
   [[nodiscard]] Task<void> await_ready(const Context& context, Purpose purpose);
   [[nodiscard]] bool is_worth_waiting() const;
   void on_state(const GroupState& before);
   void update_nodes();
+  void update_members();
   Task<void> set_seat(const Context& context, const std::string& store, bool has_seat) override;
   [[nodiscard]] asio::awaitable<void> supervise(Context context);
   [[nodiscard]] asio::awaitable<void> record_incidents(Context context);

@@ -111,9 +111,11 @@ asio::awaitable<void> RemoteNode::run(Context until_closed) {
   // A reply to an entry usually reports the progress within this time.
   constexpr Duration kProgressDelay = 20ms;
   const auto lacks_news = [this] {
-    const FollowerState own = self_.introduce().follower;
+    const Sender sender = self_.introduce({});
+    const FollowerState& own = sender.follower;
+    const FollowerState& told = told_[sender.store];
     return std::tie(own.complete, own.ahead, own.missed_goals, own.is_filling) !=
-           std::tie(told_.complete, told_.ahead, told_.missed_goals, told_.is_filling);
+           std::tie(told.complete, told.ahead, told.missed_goals, told.is_filling);
   };
   while (context.check()) {
     // Keep the rate on a slow link, so that `vouches_until` does not lapse between replies.
@@ -143,7 +145,7 @@ void RemoteNode::report_progress() {
 
 asio::awaitable<void> RemoteNode::exchange(Context context) {
   const MonoTime sent = world_.mono_now();
-  Heartbeat own = self_.heartbeat();
+  Heartbeat own = self_.heartbeat({});
   own.wants_check = std::exchange(wants_check_, false);
   const Context limited = context.with_timeout(heartbeat_timeout_);
   auto reply = co_await call<Heartbeat>(limited, heartbeats_, "heartbeat", std::move(own));
@@ -174,10 +176,10 @@ asio::awaitable<void> RemoteNode::exchange(Context context) {
     self_.on_grant(sent, *reads);
 }
 
-Sender RemoteNode::introduce() {
-  Sender sender = self_.introduce();
+Sender RemoteNode::introduce(const std::string& store) {
+  Sender sender = self_.introduce(store);
   if (sender.state_digest != contact_.state_digest) sender.state = self_.roles().state();
-  told_ = sender.follower;
+  told_[sender.store] = sender.follower;
   return sender;
 }
 
@@ -198,7 +200,7 @@ Result<void> RemoteNode::hear(const Sender& sender) {
 }
 
 Result<void> RemoteNode::hear(const Sender& sender, Heartbeat heartbeat, bool is_request) {
-  mismatch_ = find_mismatch(self_.heartbeat().settings, heartbeat.settings);
+  mismatch_ = find_mismatch(self_.heartbeat({}).settings, heartbeat.settings);
   Result<void> heard = hear(sender);
   if (mismatch_) heard = fail(*mismatch_);
   if (is_request && heard) contact_.called = world_.mono_now();
@@ -414,12 +416,13 @@ Task<std::string> RemoteNode::administer(const Context& context, std::string env
   co_return std::move(reply->value.text);
 }
 
-std::shared_ptr<http::HeldPermit> RemoteNode::hold(const http::PermitTerms& terms) {
-  const auto ask_sender = [this](http::PermitExtension extension) -> Task<void> {
+std::shared_ptr<http::HeldPermit> RemoteNode::hold(const http::PermitTerms& terms,
+                                                   const std::string& store) {
+  const auto ask_sender = [this, store](http::PermitExtension extension) -> Task<void> {
     const Context limited = Context(world_).with_timeout(extension.period);
-    co_return co_await ask<void>(limited, urgent_, "extend", extension);
+    co_return co_await ask<void>(limited, urgent_, "extend", std::pair(store, extension));
   };
-  return std::make_shared<http::HeldPermit>(world_, self_.introduce().clock.process, terms,
+  return std::make_shared<http::HeldPermit>(world_, self_.introduce({}).clock.process, terms,
                                             ask_sender);
 }
 

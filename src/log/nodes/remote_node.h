@@ -27,9 +27,10 @@ class ThisNode {
   virtual ~ThisNode() = default;
 
   [[nodiscard]] virtual Roles& roles() = 0;
+  // Both calls describe `store`, or for "" the store for which this node speaks.
   /// Returns a Sender without the state.
-  [[nodiscard]] virtual Sender introduce() = 0;
-  [[nodiscard]] virtual Heartbeat heartbeat() = 0;
+  [[nodiscard]] virtual Sender introduce(const std::string& store) = 0;
+  [[nodiscard]] virtual Heartbeat heartbeat(const std::string& store) = 0;
   /// Learns that a message of `node` has arrived, or that a heartbeat has failed.
   virtual void on_message(RemoteNode& node, bool is_heartbeat) = 0;
   /// Learns of the reply to the heartbeat that was sent at `asked`.
@@ -48,7 +49,7 @@ struct Transports {
   http::Transport& patient;
 };
 
-/// Another node and its store. Thread safety: engine executor only; calls may run concurrently.
+/// One store of another node. Thread safety: engine executor only; calls may run concurrently.
 class RemoteNode final : public Peer {
  public:
   /// The facts from which a Lease decides.
@@ -87,8 +88,8 @@ class RemoteNode final : public Peer {
   [[nodiscard]] bool is_responsive() const {
     return !contact_.failure && !is_opening() && !mismatch_;
   }
-  /// Returns the Sender of the next message to this node.
-  [[nodiscard]] Sender introduce();
+  /// Returns the Sender of the next message to this node. See ThisNode::introduce.
+  [[nodiscard]] Sender introduce(const std::string& store = {});
   /// Takes notice of a message from this node. Errors: those of PermitIssuer::record_clock.
   [[nodiscard]] Result<void> hear(const Sender& sender);
   /// Like `hear`, for a heartbeat. Errors: also invalid_argument if the nodes' settings differ.
@@ -133,8 +134,10 @@ class RemoteNode final : public Peer {
   [[nodiscard]] Task<std::string> administer(const Context& context, std::string envelope,
                                              const std::string& body);
 
-  /// Returns the permit for a call from this node. The result must not outlive this object.
-  [[nodiscard]] std::shared_ptr<http::HeldPermit> hold(const http::PermitTerms& terms);
+  /// Returns the permit for a call from this node to `store`. The result must not outlive this
+  /// object.
+  [[nodiscard]] std::shared_ptr<http::HeldPermit> hold(const http::PermitTerms& terms,
+                                                       const std::string& store);
   /// Extends the permit of a call to this node. Errors: unavailable if that call has ended.
   [[nodiscard]] Task<void> extend(const http::PermitExtension& extension);
 
@@ -206,10 +209,10 @@ class RemoteNode final : public Peer {
   MonoTime heard_{};  ///< when the last reply arrived
   Duration round_trip_{};
   FollowerState follower_;
-  FollowerState told_;             ///< about this node's store
-  std::optional<Error> silence_;   ///< why the node counts as unreachable
-  std::optional<Error> mismatch_;  ///< of the settings
-  CancelSource presence_;          ///< cancelled with `silence_`
+  std::map<std::string, FollowerState> told_;  ///< about this node's stores
+  std::optional<Error> silence_;               ///< why the node counts as unreachable
+  std::optional<Error> mismatch_;              ///< of the settings
+  CancelSource presence_;                      ///< cancelled with `silence_`
   CancelSource connection_;
   bool wants_check_ = false;
   bool is_hurried_ = false;

@@ -338,8 +338,7 @@ Task<void> Leader::pace(const Context& context, std::span<const StagedBody> bodi
   if (!policy_.has_members() || voters_.memberships.back().members.size() >= voters_.room())
     co_return Result<void>();
   const auto feed = std::ranges::find_if(feeds_, [this](const Feed& each) {
-    return each.is_catching_up() && !voters_.counts_on(each) &&
-           !each.target().options().is_read_replica;
+    return each.is_catching_up() && !voters_.counts_on(each) && voters_.may_vote(each.target());
   });
   if (feed == feeds_.end()) co_return Result<void>();
   world_.mark("a target that catches up slows a writer");
@@ -556,7 +555,11 @@ Replication Leader::describe() const {
   refused_since_ =
       status.refusal ? std::optional(refused_since_.value_or(world_.mono_now())) : std::nullopt;
   if (refused_since_) status.refused_for = world_.mono_now() - *refused_since_;
-  if (policy_.mode != Mode::async) status.copies_written = 1 + voters_.need_of(policy_.mode).count;
+  if (policy_.mode != Mode::async) {
+    const Need need = voters_.need_of(policy_.mode);
+    const auto is_sibling = [](const Feed* feed) { return feed->target().is_at_home(); };
+    status.copies_written = 1 + need.count - count_feeds(need.feeds, is_sibling);
+  }
   for (const Feed& feed : feeds_) {
     const std::string& name = feed.target().name();
     const std::uint64_t tasks = feed.backlog() + feed.target().state().uninstalled;

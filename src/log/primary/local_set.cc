@@ -374,6 +374,14 @@ Task<MoveReport> LocalSet::move_primary(const Context& context, const MoveOption
   GODWIT_CO_TRY(const KeyLocks::Held turn, co_await turn_.acquire(context, {}));
   if (members_.size() == 1) co_return fail(Code::precondition_failed, "the group has no target");
   GODWIT_CO_CHECK(check_not_displaced(members_));
+  if (leader_ && cancels_failback(options_.failover, state_, local_->name(), options)) {
+    const MoveReport stay{options.to, options.to, moves_ + 1};
+    if (options.dry_run) co_return stay;
+    for (MemberState& member : state_.members) member.is_displaced = false;
+    ++state_.changes;
+    GODWIT_CO_CHECK(co_await save_state(context));
+    co_return stay;
+  }
   if (!options.to.empty()) {
     GODWIT_CO_TRY(const Member* const target, find(options.to));
     if (target->options().is_read_replica || (target == local_ && leader_))

@@ -18,6 +18,7 @@ std::unexpected<Error> unavailable_store(const Peer& store) {
 
 Candidate candidate_of(const Peer& store, const std::optional<LogState>& log) {
   Candidate candidate{store.name(), log.has_value(), store.is_paused() || store.is_leaving};
+  candidate.node = store.options().node;
   if (!log) return candidate;
   if (log->record) candidate.roles = {log->record->primary()};
   if (log->record && log->record->has_members())
@@ -126,6 +127,11 @@ asio::awaitable<void> Member::run(Context context) {
 
 /// Checks the open store, or else closes and opens it as far as that is wanted.
 Task<void> Member::check(const Context& context) {
+  // An idle replica would not notice that the database of its catalog is gone.
+  if (kv::Database& database = resources_.database; database.is_remote()) {
+    const auto read = [&database] { return database.scan({.max_rows = 1}); };
+    GODWIT_CO_CHECK(co_await run_blocking(world_, read));
+  }
   if (is_open_ && !sequel_)
     co_return co_await replica_->check_store(context, options_.check_timeout);
   const Context limited = context.with_timeout(options_.check_timeout);
@@ -298,6 +304,8 @@ Task<std::optional<LastEpoch>> Member::read_last_epoch() {
 }
 
 Task<void> Member::save_last_epoch(const LastEpoch& last) {
+  // A start reads all catalogs, and the successor's has the record.
+  if (resources_.database.is_remote() && fault() != nullptr) co_return Result<void>();
   kv::Batch batch;
   batch.put(std::string(kLastEpoch), pack(last.epoch.number, last.epoch.id, last.primary));
   co_return co_await run_blocking(

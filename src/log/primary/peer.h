@@ -157,6 +157,9 @@ struct MemberOptions {
   Duration scrub_interval{};                    ///< 0: never
   transfer::BandwidthTimetable bandwidth = {};  ///< limits the bodies that a target fetches
   RecordTightener tighten_bucket = {};
+  /// Is equal for *siblings*, the stores of one node, which count as one copy. Empty in a group of
+  /// one node, and for a store that the config omits.
+  std::string node = {};
 };
 
 /// One store of a group, which may be unreachable. Errors and thread safety: as for Target.
@@ -168,6 +171,8 @@ class Peer {
   [[nodiscard]] virtual const MemberOptions& options() const = 0;
   [[nodiscard]] virtual bool is_remote() const = 0;
 
+  /// Returns true if the store is at this node, and the group has other nodes.
+  [[nodiscard]] bool is_at_home() const { return !is_remote() && !options().node.empty(); }
   /// Returns true until the first attempt to open or to reach the store has ended.
   [[nodiscard]] virtual bool is_opening() const = 0;
   [[nodiscard]] virtual bool is_paused() const = 0;

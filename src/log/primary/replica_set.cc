@@ -37,6 +37,12 @@ Result<void> check_confirmed(ReplicaSet& stores, std::string_view prefix) {
                   .with_hint("bring a target back, or replace it"));
 }
 
+bool cancels_failback(const FailoverConfig& failover, const GroupState& state,
+                      const std::string& primary, const MoveOptions& options) {
+  return failover.failback == Failback::automatic && options.kind == MoveKind::switchover &&
+         options.to == primary && std::ranges::any_of(state.members, &MemberState::is_displaced);
+}
+
 void log_seat(const FailureLog& log, const Peer& store, bool has_seat) {
   if (!has_seat && !store.is_leaving) return;  // The status shows the store as joining.
   log.sink().write(LogLevel::info,

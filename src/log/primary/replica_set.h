@@ -31,6 +31,10 @@ struct ReplicaSetOptions {
                                                  const FailoverCount& count, WallTime now);
 /// Fails if another process has opened one of `stores` for writing.
 [[nodiscard]] Result<void> check_not_displaced(const std::list<Member>& stores);
+/// Returns true if `options` ask the present primary to stay, although a failback is pending.
+[[nodiscard]] bool cancels_failback(const FailoverConfig& failover, const GroupState& state,
+                                    const std::string& primary, const MoveOptions& options);
+
 void log_seat(const FailureLog& log, const Peer& store, bool has_seat);
 
 /// Thread safety: engine executor only; calls may run concurrently.

@@ -23,8 +23,7 @@ bool are_reached(Stores stores, const Names& names) {
 
 /// Returns true if every quorum has a store among the reached logs.
 bool meets_every_quorum(const Policy& policy, Stores stores) {
-  const auto logs = static_cast<std::size_t>(std::ranges::count_if(stores, &Candidate::can_vouch));
-  return logs + policy.min_sync_replicas >= stores.size();
+  return count_copies(stores, std::not_fn(&Candidate::can_vouch)) <= policy.min_sync_replicas;
 }
 
 /// Returns true if the reached stores can commit, once the paused stores have been dropped. An
@@ -32,9 +31,8 @@ bool meets_every_quorum(const Policy& policy, Stores stores) {
 bool can_commit(const Policy& policy, Stores stores, const std::optional<Names>& members,
                 std::size_t newcomers = 0) {
   if (policy.may_commit_alone()) return true;
-  const auto reached = std::ranges::count_if(stores, &Candidate::is_reached);
   if (policy.has_quorum())
-    return static_cast<std::size_t>(reached) + newcomers > policy.min_sync_replicas;
+    return count_copies(stores, &Candidate::is_reached) + newcomers > policy.min_sync_replicas;
   return std::ranges::all_of(stores, [&members](const Candidate& store) {
     return store.is_reached || store.is_paused || (members && !has_name(*members, store.name));
   });
@@ -81,6 +79,7 @@ Names first_members(const Policy& policy, Stores stores, const Succession& plan,
   Names members;
   for (const Candidate& store : stores) {
     if (!policy.has_members() || store.name == plan.successor) continue;
+    if (policy.mode != Mode::sync && store.is_beside(*find_store(stores, plan.successor))) continue;
     if (!store.is_reached && (drops_unreached || store.name == plan.former)) continue;
     const bool has_room = policy.mode == Mode::sync || members.size() < policy.min_sync_replicas;
     if (has_room && (!previous || store.name == plan.former || has_name(*previous, store.name)))
@@ -96,6 +95,15 @@ std::unexpected<Error> too_few_stores(const std::string& why) {
 }
 
 }  // namespace
+
+std::size_t count_copies(Stores stores, const std::function<bool(const Candidate&)>& is_counted) {
+  std::vector<const Candidate*> copies;
+  for (const Candidate& store : stores) {
+    const auto is_sibling = [&store](const Candidate* other) { return store.is_beside(*other); };
+    if (is_counted(store) && std::ranges::none_of(copies, is_sibling)) copies.push_back(&store);
+  }
+  return copies.size();
+}
 
 Result<Succession> plan_opening(const Policy& policy, Stores stores,
                                 const std::optional<LastEpoch>& last) {
@@ -202,7 +210,7 @@ Result<Succession> plan_appointed(const Policy& policy, Stores stores,
   const Candidate& best = is_new ? own : best_log(policy, stores, own.name, has_all_logs);
   // The primary's machine may have been restored, so only a target can vouch for the last commit.
   std::vector<Candidate> targets(stores.begin(), stores.end());
-  for (Candidate& store : targets) store.is_reached &= store.name != own.name;
+  for (Candidate& store : targets) store.is_reached &= !store.is_beside(own);
   const bool is_vouched =
       policy.has_quorum() ? meets_every_quorum(policy, targets)
                           : policy.has_members() && std::ranges::any_of(targets, [&](auto& each) {

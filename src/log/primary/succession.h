@@ -30,10 +30,19 @@ struct Candidate {
   std::uint64_t promised = 0;               ///< the number of an epoch
   std::optional<RecordedRoles> roles = {};  ///< in the received state
   Position furthest = {};                   ///< see LogState
+  std::string node = {};                    ///< see MemberOptions
 
+  /// Returns true if `other` is this store, or a sibling.
+  [[nodiscard]] bool is_beside(const Candidate& other) const {
+    return name == other.name || (!node.empty() && node == other.node);
+  }
   [[nodiscard]] bool has_log() const { return is_reached && received != Position(); }
   [[nodiscard]] bool can_vouch() const { return has_log() && !is_filling; }
 };
+
+/// Returns the number of copies that the `counted` ones among `stores` make. Siblings make one.
+[[nodiscard]] std::size_t count_copies(std::span<const Candidate> stores,
+                                       const std::function<bool(const Candidate&)>& is_counted);
 
 struct Succession {
   std::string successor;

@@ -3,13 +3,14 @@
 #include <fmt/core.h>
 
 namespace godwit::log {
-namespace {
 
-bool has_vote(const Feed& feed) {
-  return feed.status.is_counted && !feed.target().options().is_read_replica;
+bool Voters::may_vote(const Peer& target) const {
+  return !target.options().is_read_replica && (policy_.mode == Mode::sync || !target.is_at_home());
 }
 
-}  // namespace
+bool Voters::has_vote(const Feed& feed) const {
+  return feed.status.is_counted && may_vote(feed.target());
+}
 
 std::uint64_t Voters::find_commit(std::uint64_t own) const {
   Completion targets;
@@ -48,8 +49,7 @@ std::vector<Feed*> Voters::expected() const {
   std::vector<Feed*> found;
   for (Feed& feed : feeds_) {
     const Peer& target = feed.target();
-    if (!target.options().is_read_replica && !target.is_paused() &&
-        (feed.status.is_counted || !target.is_leaving))
+    if (may_vote(target) && !target.is_paused() && (feed.status.is_counted || !target.is_leaving))
       found.push_back(&feed);
   }
   return found;
@@ -57,13 +57,14 @@ std::vector<Feed*> Voters::expected() const {
 
 std::vector<Feed*> Voters::all() const {
   std::vector<Feed*> found = expected();
-  std::erase_if(found, [](const Feed* feed) { return !has_vote(*feed); });
+  std::erase_if(found, [this](const Feed* feed) { return !has_vote(*feed); });
   return found;
 }
 
 std::size_t Voters::room() const {
   if (policy_.mode != Mode::sync) return policy_.min_sync_replicas;
-  return static_cast<std::size_t>(std::ranges::count_if(feeds_, has_vote));
+  return static_cast<std::size_t>(
+      std::ranges::count_if(feeds_, std::bind_front(&Voters::has_vote, this)));
 }
 
 Need Voters::need_of(Mode mode) const {
@@ -119,7 +120,7 @@ Result<void> Voters::check(Mode mode) const {
 
 Names Voters::wanted_members() const {
   const Names& present = memberships.back().members;
-  const auto is_spare = [&present](const Feed& feed) {
+  const auto is_spare = [&](const Feed& feed) {
     return feed.is_in_sync() && has_vote(feed) && !has_name(present, feed.target().name()) &&
            !feed.keeps_making_holes();
   };
@@ -143,7 +144,8 @@ Names Voters::wanted_members() const {
 
 bool Voters::requires_always(const Feed& feed) const {
   return policy_.mode != Mode::async && counts_on(feed) &&
-         std::cmp_less_equal(std::ranges::count_if(feeds_, has_vote), room());
+         std::cmp_less_equal(
+             std::ranges::count_if(feeds_, std::bind_front(&Voters::has_vote, this)), room());
 }
 
 bool Voters::should_give_way(const Feed& feed) const {
@@ -173,7 +175,7 @@ bool Voters::can_do_without(const Feed& feed) const {
   if (policy_.mode == Mode::async || !has_vote(feed) || !feed.is_promising()) return true;
   std::vector<Feed*> staying = expected();
   std::erase_if(staying, [](const Feed* each) { return each->target().is_leaving; });
-  const auto is_ready = [](const Feed* each) {
+  const auto is_ready = [this](const Feed* each) {
     return has_vote(*each) && each->is_in_sync() && !each->is_filling() &&
            !each->keeps_making_holes();
   };

@@ -37,6 +37,9 @@ class Voters {
 
   /// REQUIRES: the target has a feed.
   [[nodiscard]] Feed& feed_of(const std::string& name) const;
+  /// Returns true if `target` is a copy in the sense of the mode. A sibling of the primary is one
+  /// only in `sync`.
+  [[nodiscard]] bool may_vote(const Peer& target) const;
   /// Returns true if commits wait for `feed`'s target, or may do so.
   [[nodiscard]] bool counts_on(const Feed& feed) const;
   /// Returns true if any of the `memberships` has `target`.
@@ -72,6 +75,7 @@ class Voters {
   std::vector<Membership> memberships;  ///< begins with the last committed one, if any
 
  private:
+  [[nodiscard]] bool has_vote(const Feed& feed) const;
   /// Returns the feeds of the targets that a write can wait for.
   [[nodiscard]] std::vector<Feed*> all() const;
   /// Returns those feeds too that will count once they have caught up.

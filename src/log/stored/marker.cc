@@ -18,6 +18,8 @@ Task<std::optional<Marker>> read_marker(const Context& context, Store& store) {
   if (replica::is_not_found(text)) co_return std::nullopt;
   GODWIT_CO_CHECK(text);
   GODWIT_CO_TRY(replica::MarkerNames names, replica::parse_marker_names(store, *text));
+  // The marker of a divided store belongs to no shard.
+  GODWIT_CO_CHECK(replica::check_marker_names(store, names, {names.group, names.store}));
   nlohmann::json json = nlohmann::json::parse(*text, nullptr, false);
   const auto* const fencing =
       std::find(kFencingNames.begin(), kFencingNames.end(), json["fencing"]);

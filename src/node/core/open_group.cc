@@ -163,15 +163,6 @@ class CoreGroup final : public OpenGroup {
   const std::unique_ptr<Shutdown> shutdown_ = shutdown_of(core_);
 };
 
-/// Returns true if a test has selected the log, and the log can serve the group already.
-bool runs_on_log(const GroupConfig& config, const GroupResources& resources) {
-  return (config.topology != Topology::primary_replica || config.remote_stores().empty() ||
-          has_one_store_per_node(config)) &&
-         resources.hosting.shard.count == 1 && resources.hosting.tenure == nullptr &&
-         resources.hosting.owners == nullptr &&
-         read_test_hook(resources.world, TestHook::core) == "log";
-}
-
 Task<LogGroupSetup::Member> open_log_store(GroupResources resources, std::string data_dir,
                                            std::string group, Context context, StoreConfig config,
                                            LogGroupSetup::Occasion occasion) {
@@ -205,7 +196,8 @@ Task<std::unique_ptr<OpenGroup>> open_on_log(const Context& context, const Group
       .engine = resources.catalogs,
       .log = resources.log,
       .background = resources.background,
-      .data_dir = plan.data_dir};
+      .data_dir = plan.data_dir,
+      .hosting = resources.hosting};
   if (const std::optional<std::string> pause = read_test_hook(world, TestHook::loss_pause)) {
     GODWIT_CO_TRY(setup.tuning.pause_after_loss, parse_duration(*pause));
   }
@@ -220,7 +212,7 @@ Task<std::unique_ptr<OpenGroup>> open_on_log(const Context& context, const Group
     if (plan.witness) shared = without_options(plan.witness->spec.to_url());
     setup.nodes.emplace(coordinator, std::move(shared),
                         log::Transports{resources.to_nodes, resources.for_forwarding},
-                        resources.hosting.listen, std::move(port));
+                        resources.hosting.listen, std::move(port), resources.hosting.shard.path());
   }
   co_return co_await open_log_group(context, config, std::move(setup));
 }
@@ -229,7 +221,7 @@ Task<std::unique_ptr<OpenGroup>> open_on_log(const Context& context, const Group
 
 Task<std::unique_ptr<OpenGroup>> open_group(const Context& context, const GroupConfig& config,
                                             const Plan& plan, GroupResources resources) {
-  if (runs_on_log(config, resources))
+  if (read_test_hook(resources.world, TestHook::core) == "log")
     co_return co_await open_on_log(context, config, plan, std::move(resources));
   auto group = std::make_unique<CoreGroup>(std::move(resources));
   const Result<void> opened = co_await group->open(context, config, plan);

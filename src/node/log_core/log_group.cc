@@ -6,6 +6,7 @@
 #include "node/log_core/log_mesh.h"
 #include "node/log_core/log_targets.h"
 #include "node/log_core/log_upkeep.h"
+#include "node/log_core/takeovers.h"
 
 namespace godwit::node {
 namespace {
@@ -52,22 +53,27 @@ class NoOtherNodes final : public OtherNodes {
 class LogShutdown final : public Shutdown {
  public:
   /// `nodes` is null if this process serves all stores.
-  LogShutdown(log::PrimaryGroup& group, LogNodes* nodes) : group_(group), nodes_(nodes) {}
+  LogShutdown(log::PrimaryGroup& group, LogNodes* nodes, const Hosting& hosting)
+      : group_(group), nodes_(nodes), hosting_(hosting) {}
 
   void begin() override {}
   asio::awaitable<void> hand_over(Duration drain_for) override {
     constexpr Duration kMinTimeout = std::chrono::seconds(10);
     if (nodes_ == nullptr) co_return;
     const Context context = Context(group_.world()).with_timeout(std::max(drain_for, kMinTimeout));
-    co_await nodes_->stores().hand_over(context);
-    co_await nodes_->server().drain(context.with_timeout(kMinTimeout));
+    // Another node of the region keeps the role, and its clients wait for this node.
+    const bool keeps_role = hosting_.has_successor();
+    if (!keeps_role) co_await nodes_->stores().hand_over(context);
+    co_await nodes_->server().drain(
+        context.with_timeout(keeps_role ? kMinTimeout / 20 : kMinTimeout));
   }
   asio::awaitable<void> drain(const Context& context) override {
     return group_.stores().drain(context);
   }
   asio::awaitable<CloseReport> finish() override {
     const Context unlimited(group_.world());
-    if (nodes_ != nullptr) co_await nodes_->stores().stop_serving(unlimited);
+    if (nodes_ != nullptr && !hosting_.has_successor())
+      co_await nodes_->stores().stop_serving(unlimited);
     has_finished_ = true;
     co_return report();
   }
@@ -97,6 +103,7 @@ class LogShutdown final : public Shutdown {
 
   log::PrimaryGroup& group_;
   LogNodes* const nodes_;
+  const Hosting& hosting_;
   bool has_finished_ = false;
 };
 
@@ -146,8 +153,8 @@ class LogGroup final : public OpenGroup {
       stores.push_back(std::move(opened));
     }
     GODWIT_CO_TRY(log::GroupOptions options, options_of(config_, setup_.tuning));
-    if (!config_.failover.before_command.empty())
-      options.stores.may_move = std::bind_front(&FailoverCommands::run_before, &commands_);
+    if (!config_.failover.before_command.empty() || setup_.hosting.owners != nullptr)
+      options.stores.may_move = std::bind_front(&LogGroup::may_move, this);
     std::optional<log::Cluster> cluster;
     if (setup_.nodes) {
       GODWIT_CO_TRY(log::Cluster others, cluster_of(config_, *setup_.nodes));
@@ -155,25 +162,29 @@ class LogGroup final : public OpenGroup {
     }
     const auto make_set = [&](auto own) -> std::unique_ptr<log::ReplicaSet> {
       if (!cluster) return std::make_unique<log::LocalSet>(world_, own, options.stores, failures_);
-      return std::make_unique<log::NodeSet>(world_, own.front(), *cluster, options.stores,
-                                            failures_);
+      return std::make_unique<log::NodeSet>(world_, own, *cluster, options.stores, failures_);
     };
     GODWIT_CO_TRY(group_, co_await log::PrimaryGroup::open(context, std::move(stores), make_set,
                                                            options, failures_, events_));
-    if (cluster) nodes_.emplace(*group_, dynamic_cast<log::NodeSet&>(group_->stores()), config_);
+    if (cluster)
+      nodes_.emplace(*group_, dynamic_cast<log::NodeSet&>(group_->stores()), config_,
+                     setup_.nodes->path);
     targets_ = targets_of(*group_, stores_, config_, setup_.nodes ? &*setup_.nodes : nullptr);
     failover_.emplace(group_->stores(), commands_);
     commands_.start(objects());
+    if (setup_.hosting.tenure) takeovers_.start(group_->stores(), setup_.background);
     upkeep_ = upkeep_of(*group_);
     archive_ = archive_of(*group_);
-    shutdown_.emplace(*group_, nodes_ ? &*nodes_ : nullptr);
+    shutdown_.emplace(*group_, nodes_ ? &*nodes_ : nullptr, setup_.hosting);
     co_return nodes_ ? in_field("nodes.listen", nodes_->listen(*setup_.nodes)) : Result<void>();
   }
   /// Also closes a group whose `open` has failed.
   Task<void> close() override {
     co_await commands_.stop();
+    co_await takeovers_.stop();
     if (nodes_) co_await nodes_->stop_listening();
-    if (nodes_ && !shutdown_->has_finished()) {
+    // The next owner of the stores finishes the installs.
+    if ((nodes_ && !shutdown_->has_finished()) || (group_ && setup_.hosting.has_successor())) {
       co_await group_->close_within({});
     } else if (group_) {
       GODWIT_CO_CHECK(co_await group_->close());
@@ -200,6 +211,14 @@ class LogGroup final : public OpenGroup {
   void expect_loss_of_data_dir() override {}
 
  private:
+  Task<void> may_move(const Context& context, const std::string& from, const std::string& to,
+                      const MoveOptions& options) {
+    if (options.automatic && options.kind == MoveKind::failover && group_)
+      GODWIT_CO_CHECK(takeovers_.check_none_expected(group_->stores()));
+    if (config_.failover.before_command.empty()) co_return Result<void>();
+    co_return co_await commands_.run_before(context, from, to, options);
+  }
+
   World& world_;
   const GroupConfig config_;
   const LogGroupSetup setup_;
@@ -207,6 +226,7 @@ class LogGroup final : public OpenGroup {
   Events events_;
   FailoverCommands commands_;
   LogStores stores_{world_, config_, setup_};
+  Takeovers takeovers_{world_, config_, setup_.hosting};
   std::unique_ptr<log::PrimaryGroup> group_;
   std::optional<LogNodes> nodes_;
   NoOtherNodes no_other_nodes_;

@@ -1,9 +1,9 @@
 #pragma once
 
 #include "node/log_core/log_nodes.h"
+#include "node/stores/hosting.h"
 
-// Opens a group on the log (decision 85), if one process serves all its stores, or each node
-// serves one. Only tests select this core so far.
+// Opens a group on the log (decision 85). Only tests select this core so far.
 namespace godwit::node {
 
 /// The constants that a simulation varies.
@@ -29,6 +29,7 @@ struct LogGroupSetup {
   std::string data_dir;
   LogTuning tuning = {};
   std::optional<NodesSetup> nodes = {};
+  Hosting hosting = {};
 };
 
 /// Leaves nothing open on failure.

@@ -8,10 +8,6 @@
 namespace godwit::node {
 namespace {
 
-std::string path_of_calls(const GroupConfig& config, const std::string& store) {
-  return fmt::format("/{}/{}/", config.name, store);
-}
-
 /// Returns the settings on which the nodes' promises to each other depend.
 std::map<std::string, std::string> shared_settings(const GroupConfig& config,
                                                    const std::string& coordinator) {
@@ -39,12 +35,6 @@ std::vector<StoreConfig> by_priority(const GroupConfig& config) {
   return ordered;
 }
 
-bool has_one_store_per_node(const GroupConfig& config) {
-  std::set<std::string> nodes;
-  for (const StoreConfig& store : config.stores) nodes.insert(store.node);
-  return nodes.size() > 1 && nodes.size() == config.stores.size();
-}
-
 Result<std::vector<log::NodeAddress>> addresses_of(const GroupConfig& config) {
   std::vector<log::NodeAddress> addresses;
   const NodeLink& link = config.nodes;
@@ -58,7 +48,7 @@ Result<std::vector<log::NodeAddress>> addresses_of(const GroupConfig& config) {
     addresses.push_back(
         {member_options_of(config, store),
          {.endpoint = url.endpoint, .token = link.token, .tls = tls, .protocols = log::kProtocols},
-         base + path_of_calls(config, store.name)});
+         fmt::format("{}/{}/{}/", base, config.name, store.name)});
   }
   return addresses;
 }
@@ -79,11 +69,12 @@ Result<void> renew_certificate(http::Server& server, const NodeLink& link) {
       {.certificate_file = link.certificate_file, .key_file = link.key_file});
 }
 
-LogNodes::LogNodes(log::PrimaryGroup& own, log::NodeSet& stores, const GroupConfig& config)
+LogNodes::LogNodes(log::PrimaryGroup& own, log::NodeSet& stores, const GroupConfig& config,
+                   const std::string& shard)
     : world_(own.world()),
       stores_(stores),
       group_(own, stores),
-      calls_(world_, {stores, own, group_, path_of_calls(config, stores.local().name())},
+      calls_(world_, {stores, own, group_, fmt::format("{}/{}/", shard, config.name)},
              config.nodes.token) {}
 
 Result<void> LogNodes::listen(const NodesSetup& setup) {

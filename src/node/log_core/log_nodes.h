@@ -14,13 +14,11 @@ struct NodesSetup {
   log::Transports transports;
   http::ServerFactory listen;
   http::ServerOptions port;
+  std::string path = {};  ///< see Shard::path
 };
 
 /// Returns the stores of `config`: the configured primary, and then the targets by priority.
 [[nodiscard]] std::vector<StoreConfig> by_priority(const GroupConfig& config);
-
-/// Returns true if `config` has several nodes, and each one serves one store.
-[[nodiscard]] bool has_one_store_per_node(const GroupConfig& config);
 
 /// Returns the addresses of the other nodes' stores. Errors: invalid_argument for a URL.
 [[nodiscard]] Result<std::vector<log::NodeAddress>> addresses_of(const GroupConfig& config);
@@ -35,7 +33,8 @@ struct NodesSetup {
 class LogNodes final : public OtherNodes {
  public:
   /// `own` is built on `stores`, and must outlive this object.
-  LogNodes(log::PrimaryGroup& own, log::NodeSet& stores, const GroupConfig& config);
+  LogNodes(log::PrimaryGroup& own, log::NodeSet& stores, const GroupConfig& config,
+           const std::string& shard);
 
   /// Errors: those of http::listen.
   [[nodiscard]] Result<void> listen(const NodesSetup& setup);

@@ -2,16 +2,11 @@
 
 #include <fmt/core.h>
 
+#include "kv/patience.h"
 #include "objects/public_access.h"
 
 namespace godwit::node {
 namespace {
-
-std::unexpected<Error> needs_one_store_per_node() {
-  return fail(
-      Error(Code::unsupported, "on the log, one process serves all stores, or each node serves one")
-          .with_hint("change the config, and restart the nodes"));
-}
 
 class LogTargets final : public Targets {
  public:
@@ -46,30 +41,36 @@ class LogTargets final : public Targets {
 
   Result<void> set_remote(const GroupConfig& config) override {
     if (nodes_ == nullptr && config.remote_stores().empty()) return {};
-    if (nodes_ == nullptr || !has_one_store_per_node(config)) return needs_one_store_per_node();
-    GODWIT_TRY(log::Cluster cluster, cluster_of(config, *nodes_));
-    return dynamic_cast<log::NodeSet&>(stores_).reconfigure(std::move(cluster.config));
+    if (nodes_ != nullptr) return reconfigure(config);
+    return fail(Error(Code::unsupported, "a group gets its first other node only at a start")
+                    .with_hint("restart this node"));
   }
-
   Task<void> add(const Context& context, const StoreConfig& target) override {
-    GODWIT_CO_TRY(log::LocalSet* const set, local_set());
-    if (set->keep(target.name)) co_return Result<void>();
     GODWIT_CO_CHECK(check_new(target.name));
-    GODWIT_CO_TRY(log::ReplicaSet::Setup store,
-                  co_await opener_.open(context, target, LogGroupSetup::Occasion::addition));
-    group_.prepare(store.options.replica);
-    co_return co_await set->add(context, store);
+    if (nodes_ == nullptr && local_set().keep(target.name)) co_return Result<void>();
+    if (!stores_.find(target.name)) {
+      GODWIT_CO_TRY(log::ReplicaSet::Setup store,
+                    co_await opener_.open(context, target, LogGroupSetup::Occasion::addition));
+      group_.prepare(store.options.replica);
+      if (nodes_ == nullptr) co_return co_await local_set().add(context, store);
+      GODWIT_CO_CHECK(co_await node_set().add(context, store));
+    }
+    GroupConfig wanted = config_;
+    wanted.stores.push_back(target);
+    co_return reconfigure(std::move(wanted));
   }
   Task<void> remove(const Context& context, Name target) override {
-    GODWIT_CO_TRY(log::LocalSet* const set, local_set());
-    co_return co_await set->remove(context, target);
+    if (nodes_ == nullptr) co_return co_await local_set().remove(context, target);
+    co_return fail(Error(Code::precondition_failed, "the group has several nodes")
+                       .with_hint("edit the config on all nodes, and reload"));
   }
   Result<void> retire(Name target) override {
-    GODWIT_TRY(log::LocalSet* const set, local_set());
-    return set->retire(target);
+    if (nodes_ == nullptr) return local_set().retire(target);
+    GroupConfig wanted = config_;
+    std::erase_if(wanted.stores, [&](const StoreConfig& store) { return store.name == target; });
+    return reconfigure(std::move(wanted));
   }
   Result<void> check_successor(Name target, Name successor) const override {
-    GODWIT_CHECK(local_set());
     GODWIT_CHECK(stores_.find_target(target));
     return check_new(successor);
   }
@@ -81,9 +82,13 @@ class LogTargets final : public Targets {
   }
 
  private:
-  Result<log::LocalSet*> local_set() const {
-    if (nodes_ != nullptr) return needs_one_store_per_node();
-    return &dynamic_cast<log::LocalSet&>(stores_);
+  log::LocalSet& local_set() const { return dynamic_cast<log::LocalSet&>(stores_); }
+  log::NodeSet& node_set() const { return dynamic_cast<log::NodeSet&>(stores_); }
+  Result<void> reconfigure(GroupConfig wanted) {
+    GODWIT_TRY(log::Cluster cluster, cluster_of(wanted, *nodes_));
+    GODWIT_CHECK(node_set().reconfigure(std::move(cluster.config)));
+    config_ = std::move(wanted);
+    return {};
   }
   Result<void> check_new(Name store) const {
     const Result<log::Member*> member = stores_.find(store);
@@ -94,7 +99,7 @@ class LogTargets final : public Targets {
   log::PrimaryGroup& group_;
   log::ReplicaSet& stores_;
   LogStores& opener_;
-  const GroupConfig& config_;
+  GroupConfig config_;  ///< With several nodes, this copy has the present stores.
   const NodesSetup* const nodes_;
 };
 
@@ -121,7 +126,8 @@ log::MemberOptions member_options_of(const GroupConfig& config, const StoreConfi
       .check_timeout = config.health_check_timeout,
       .bandwidth = transfer::BandwidthTimetable::parse(store.bandwidth)
                        .value_or(transfer::BandwidthTimetable()),
-      .tighten_bucket = objects::without_revoked_access};
+      .tighten_bucket = objects::without_revoked_access,
+      .node = store.node.empty() && !config.remote_stores().empty() ? "here" : store.node};
 }
 
 log::GroupOptions group_options_of(const GroupConfig& config) {
@@ -143,6 +149,8 @@ Task<log::ReplicaSet::Setup> LogStores::open(const Context& context, const Store
   if (!database) {
     const auto open_catalog = [&] { return setup_.engine.open(member.catalog_directory, {}); };
     GODWIT_CO_TRY(database, co_await run_blocking(world_, open_catalog));
+    if (database->is_remote())
+      database = kv::with_patience(std::move(database), config_.health_check_timeout);
   }
   log::MemberOptions options = member_options_of(config_, store);
   options.replica.max_inline_size = setup_.tuning.max_inline_size;

@@ -193,7 +193,7 @@ void prepare_amnesia(Plan& plan) {
 void prepare_log_nodes(Plan& plan, const Ingredients& required) {
   using enum Ingredient;
   if (!required.contains(log_nodes) && !required.contains(log_mesh)) return;
-  for (const Ingredient each : {siblings, vault, shards, takeover, direct_writer}) {
+  for (const Ingredient each : {shards, takeover, direct_writer}) {
     if (!required.contains(each)) plan.drawn.erase(each);
   }
   for (const Ingredient each : {data_dir_lost, no_conditions, no_copies}) {
