@@ -5,11 +5,11 @@ add_custom_command(OUTPUT ${generated}.cc ${generated}.h
 
 godwit_add_library(log
   SOURCES stored/checkpoints.cc stored/frame.cc stored/log_objects.cc stored/marker.cc
-          stored/inspect.cc stored/place.cc stored/reader.cc stored/run.cc
+          stored/inspect.cc stored/old_format.cc stored/place.cc stored/reader.cc stored/run.cc
           decide/attributes.cc decide/decide.cc decide/history.cc
           local/bodies.cc local/catalog.cc local/checkpointer.cc local/importer.cc
           local/inline_bodies.cc local/install_pass.cc local/installer.cc local/journal.cc
-          local/named_bodies.cc
+          local/learned_checksums.cc local/named_bodies.cc
           local/opening.cc local/replica.cc local/sequencer.cc local/stager.cc ${generated}.cc
   DEPS base world kv store clock transfer replica_format
   LINK nlohmann_json::nlohmann_json PkgConfig::PROTOBUF PkgConfig::ZSTD

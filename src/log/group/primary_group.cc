@@ -107,6 +107,7 @@ Task<std::unique_ptr<PrimaryGroup>> PrimaryGroup::open(const Context& context,
                [&own = *group] { return status_of(own.world_, *own.stores_); },
                [&own = *group] { return own.set_aside_; }});
   group->loops_.spawn(group->maintain());
+  group->loops_.spawn(group->finish_imports());
   group->loops_.spawn(group->scrub_when_due());
   co_return group;
 }
@@ -138,6 +139,7 @@ void PrimaryGroup::observe(const format::Entry& entry) {
   }
   for (const format::Row& row : entry.rows()) {
     if (row.table() == format::RECORD) journal_.add(row.key());
+    if (row.key() == kOmissionsKey) has_work_.notify_all();
     if (row.table() == format::EVENT && !row.is_tombstone()) outbox_->on_added(row.key());
     if (row.table() == format::REVIEW && std::exchange(are_reviews_counted_, false))
       has_work_.notify_all();
@@ -321,6 +323,10 @@ Task<Member*> PrimaryGroup::source_of(const Context& context, const std::string&
   if ((*member)->is_paused()) co_return fail(Code::precondition_failed, "the target is paused");
   if ((*member)->replica() == nullptr)
     co_return fail(Code::unavailable, fmt::format("store '{}' is not open", options.from));
+  // Such a store would deny the keys that it has yet to receive.
+  Replica& store = *(*member)->replica();
+  if (!store.sequencer().is_leading() && store.journal().applied().empty())
+    co_return fail(Code::unavailable, fmt::format("store '{}' is in initial sync", options.from));
   co_return member;
 }
 
@@ -395,13 +401,8 @@ GroupStatus PrimaryGroup::status() const {
   GroupStatus status = status_of(world_, *stores_);
   status.conflicts = conflicts_;
   for (const auto& [epoch, count] : set_aside_) status.set_aside += count;
-  for (const Member* const member : stores_->members()) {
-    const auto scanner = scanners_.find(member->replica());
-    if (scanner == scanners_.end()) continue;
-    status.left_out += scanner->second.omissions().left_out;
-    status.unreadable += scanner->second.omissions().unreadable;
-  }
-  status.being_written = pace_.being_written();
+  add_external_changes(status);
+  add_sync_progress(status);
   status.background_errors = failures_.count();
   for (const auto& [activity, since, error] : failures_.persistent()) {
     const auto is_subject = [&activity](const Member* member) {
@@ -414,6 +415,48 @@ GroupStatus PrimaryGroup::status() const {
         {subject == members.end() ? "" : (*subject)->name(), activity.work, since, error});
   }
   return status;
+}
+
+/// A target reports only the bodies that it misses, once it has the primary's rows.
+void PrimaryGroup::add_sync_progress(GroupStatus& status) const {
+  if (stores_->current_leader() == nullptr) return;
+  for (const Peer* const store : stores_->peers()) {
+    const auto target = std::ranges::find(status.targets, store->name(), &TargetStatus::name);
+    if (target == status.targets.end()) continue;
+    const bool has_rows = store->state().complete != Position();
+    const bool is_new = !has_rows && target->health == Health::healthy && usage_.objects > 0;
+    if (!target->sync && !is_new) continue;
+    const SyncProgress missing = target->sync.value_or(SyncProgress());
+    SyncProgress& sync = target->sync.emplace();
+    sync.total_objects = std::max<std::uint64_t>(usage_.objects, missing.total_objects);
+    sync.total_bytes = std::max<Bytes>(usage_.bytes, missing.total_bytes);
+    sync.objects = has_rows ? sync.total_objects - missing.total_objects : 0;
+    sync.bytes = has_rows ? sync.total_bytes - missing.total_bytes : 0;
+    sync.is_total_known = !replica().importer().is_adopting();
+  }
+}
+
+void PrimaryGroup::add_external_changes(GroupStatus& status) const {
+  for (const auto& [store, omissions] : omissions_) {
+    status.left_out += omissions.left_out.count;
+    status.unreadable += omissions.unreadable.count;
+  }
+  status.being_written = pace_.being_written();
+  if (!stores_->has_primary() || stores_->local().replica() == nullptr) return;
+  for (const auto& [key, refusal] : replica().installer().refusals())
+    status.removals_held += refusal.is_held ? 1 : 0;
+  for (TargetStatus& target : status.targets)
+    target.lag = std::max(target.lag, pace_.longest_wait(world_.mono_now()));
+}
+
+Task<std::map<std::string, Omissions>> PrimaryGroup::omissions(const Context& context) {
+  GODWIT_CO_TRY(auto by_store, co_await read_omissions(context, replica().catalog()));
+  for (const Member* const member : stores_->members()) {
+    const auto scanner = scanners_.find(member->replica());
+    if (scanner != scanners_.end() && scanner->second.omissions() != Omissions())
+      by_store[member->name()] = scanner->second.omissions();
+  }
+  co_return omissions_ = std::move(by_store);
 }
 
 asio::awaitable<std::vector<StoreProbe>> PrimaryGroup::probe(const Context& context) {
@@ -452,10 +495,13 @@ asio::awaitable<bool> PrimaryGroup::scan_where_due(const Context& context) {
 }
 
 asio::awaitable<void> PrimaryGroup::maintain() {
+  const std::string all_keys;
   MonoTime next_expiry = world_.mono_now() + stores_->local().options().check_interval;
   do {
     while (!std::exchange(are_reviews_counted_, true))
       failures_.report({"count the review items", ""}, co_await count_review_items());
+    failures_.report({"count the names without a copy", ""}, co_await omissions(background_));
+    usage_ = (co_await replica().catalog().usage(background_, all_keys)).value_or(usage_);
     co_await scan_where_due(background_);
     if (world_.mono_now() < next_expiry || stores_->current_leader() == nullptr) continue;
     failures_.record({"delete expired data", ""}, co_await expire());
@@ -465,10 +511,25 @@ asio::awaitable<void> PrimaryGroup::maintain() {
   } while (co_await has_work_.wait(background_, world_.mono_now() + kRecheckInterval));
 }
 
+/// Imports the objects that have stopped changing, and adds the checksums of the imported ones.
+asio::awaitable<void> PrimaryGroup::finish_imports() {
+  while (co_await background_.sleep(kRecheckInterval)) {
+    for (const Member* const member : stores_->members()) {
+      if (!member->is_available() || !stores_->is_current(*member)) continue;
+      failures_.report({"import an object", member->name()},
+                       co_await scanner_of(*member).import_settled(background_));
+      failures_.report({"record checksums", member->name()},
+                       co_await member->replica()->importer().checksums().commit(background_));
+    }
+  }
+}
+
 asio::awaitable<void> PrimaryGroup::scrub_when_due() {
-  constexpr Duration kCheckInterval = std::chrono::seconds(30);
+  constexpr Duration kMaxPause = std::chrono::seconds(30);
+  const Duration shortest = stores_->local().options().scrub_interval;
+  const Duration pause = shortest > Duration() ? std::min(shortest, kMaxPause) : kMaxPause;
   const WallTime opened = world_.wall_now();
-  while (co_await background_.sleep(kCheckInterval)) {
+  while (co_await background_.sleep(pause)) {
     for (Member* const member : stores_->members()) {
       const Duration interval = member->options().scrub_interval;
       if (interval == Duration() || !member->is_available() || member->is_filling()) continue;
@@ -509,7 +570,8 @@ Task<void> PrimaryGroup::count_review_items() {
   conflicts_ = 0;
   for (const format::Row& item : items) {
     if (is_set_aside(item)) ++set_aside_[item.diverged_at().epoch_number()];
-    if (!is_set_aside(item) && !item.awaits_replay() && !item.is_leftover()) ++conflicts_;
+    if (!is_set_aside(item) && !item.awaits_replay() && !item.is_leftover() && !item.is_extra())
+      ++conflicts_;
   }
   co_return Result<void>();
 }

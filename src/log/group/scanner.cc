@@ -7,6 +7,8 @@ namespace godwit::log {
 namespace {
 
 constexpr std::size_t kScannedRows = 1000;
+constexpr std::size_t kConcurrentInspections = 16;
+constexpr std::size_t kMaxUnsettled = 10'000;
 
 /// Returns true if the object of `name` is the one that the catalog expects there.
 Result<bool> is_expected(const CatalogRows& rows, const NameWalk::Name& name) {
@@ -50,6 +52,19 @@ Task<std::vector<NameWalk::Name>> NameWalk::next(const Context& context) {
   co_return names;
 }
 
+Task<std::vector<NameWalk::Name>> select_unexpected(const Context& context, Catalog& catalog,
+                                                    std::vector<NameWalk::Name> names) {
+  using Selection = std::vector<NameWalk::Name>;
+  co_return co_await catalog.read(context, [&names](const CatalogRows& rows) -> Result<Selection> {
+    Selection found;
+    for (const NameWalk::Name& name : names) {
+      GODWIT_TRY(const bool is_known, is_expected(rows, name));
+      if (!is_known) found.push_back(name);
+    }
+    return found;
+  });
+}
+
 asio::awaitable<ScanReport> Scanner::scan(const Context& context) {
   const MonoTime begun = context.world().mono_now();
   ScanReport report;
@@ -64,34 +79,31 @@ asio::awaitable<ScanReport> Scanner::scan(const Context& context) {
 Task<void> Scanner::compare(const Context& context, ScanReport& report) {
   NameWalk walk(store_, replica_.catalog());
   while (true) {
-    GODWIT_CO_TRY(const std::vector<NameWalk::Name> names, co_await walk.next(context));
+    GODWIT_CO_TRY(std::vector<NameWalk::Name> names, co_await walk.next(context));
     if (names.empty()) break;
     report.total += names.size();
-    using Unexpected = std::vector<const NameWalk::Name*>;
-    const auto find_unexpected = [&names](const CatalogRows& rows) -> Result<Unexpected> {
-      Unexpected found;
-      for (const NameWalk::Name& name : names) {
-        GODWIT_TRY(const bool is_known, is_expected(rows, name));
-        if (!is_known) found.push_back(&name);
-      }
-      return found;
-    };
-    GODWIT_CO_TRY(const Unexpected unexpected,
-                  co_await replica_.catalog().read(context, find_unexpected));
+    GODWIT_CO_TRY(const auto unexpected,
+                  co_await select_unexpected(context, replica_.catalog(), std::move(names)));
     std::vector<std::string> differing;
-    for (const NameWalk::Name* const name : unexpected) {
-      if (!name->object || has_settled(context.world(), name->key, name->object->modified))
-        differing.push_back(name->key);
+    for (const auto& [key, object, row] : unexpected) {
+      if (object ? has_settled(context.world(), key, object->modified)
+                 : !walk.listing().has_skipped(key)) {
+        differing.push_back(key);
+      } else if (object && !unsettled_.contains(key)) {
+        ++report.failed;  // Only another scan finds the object again.
+      }
     }
     GODWIT_CO_CHECK(co_await inspect(context, differing, report));
   }
-  omissions_ = {walk.listing().left_out(), walk.listing().unreadable()};
+  const bool is_primary = replica_.sequencer().is_leading();
+  omissions_ = is_primary ? Omissions() : walk.listing().omissions();
+  if (is_primary)
+    co_return co_await replica_.importer().record_omissions(context, walk.listing().omissions());
   co_return Result<void>();
 }
 
 Task<void> Scanner::inspect(const Context& context, const std::vector<std::string>& keys,
                             ScanReport& report) {
-  constexpr std::size_t kConcurrentKeys = 16;
   const auto inspect_one = [&](std::size_t i) -> Task<void> {
     const auto change = co_await replica_.installer().inspect(context, keys[i]);
     if (!change) ++report.failed;
@@ -101,13 +113,40 @@ Task<void> Scanner::inspect(const Context& context, const std::vector<std::strin
     if (change == ExternalChange::held) ++report.held;
     co_return context.check();
   };
-  co_return co_await for_each_index(context.world(), keys.size(), kConcurrentKeys, inspect_one);
+  co_return co_await for_each_index(context.world(), keys.size(), kConcurrentInspections,
+                                    inspect_one);
 }
 
 bool Scanner::has_settled(World& world, const std::string& key, WallTime modified) {
   const bool is_ready = pace_.is_ready(key, world.wall_now() - modified, world.mono_now());
-  if (is_ready) pace_.forget(key);
+  if (is_ready) {
+    pace_.forget(key);
+    unsettled_.erase(key);
+  } else if (unsettled_.size() < kMaxUnsettled) {
+    unsettled_.insert(key);
+  }
   return is_ready;
+}
+
+Task<void> Scanner::import_settled(const Context& context) {
+  const std::vector<std::string> keys(unsettled_.begin(), unsettled_.end());
+  const ChangeHint hint{.may_be_removed = false};
+  Result<void> outcome;
+  const auto check = [&](std::size_t i) -> Task<void> {
+    const Result<ExternalChange> change = co_await import_change(context, keys[i], hint);
+    if (change) co_return Result<void>();
+    outcome = fail(change.error());
+    if (change.error().retry() == Retry::never) {
+      pace_.forget(keys[i]);
+      unsettled_.erase(keys[i]);
+    } else {
+      unsettled_.insert(keys[i]);
+    }
+    co_return context.check();
+  };
+  GODWIT_CO_CHECK(
+      co_await for_each_index(context.world(), keys.size(), kConcurrentInspections, check));
+  co_return outcome;
 }
 
 Task<ExternalChange> Scanner::import_change(const Context& context, const std::string& key,
@@ -119,8 +158,14 @@ Task<ExternalChange> Scanner::import_change(const Context& context, const std::s
   };
   if (std::ranges::any_of(state.bodies, is_announced)) co_return ExternalChange::own_write;
   GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, store_, key));
-  const bool counts =
-      object ? has_settled(context.world(), key, object->modified) : hint.may_be_removed;
+  const auto is_known = [&object](const format::Location& body) {
+    return body.has_name() && holds(*object, body);
+  };
+  // Nobody is writing an absent object, or one that the catalog knows.
+  const bool is_quiet = !object || std::ranges::any_of(state.bodies, is_known);
+  const bool has_ended =
+      has_settled(context.world(), key, is_quiet ? WallTime() : object->modified);
+  const bool counts = object ? has_ended : hint.may_be_removed;
   if (!counts) co_return ExternalChange::none;
   co_return co_await replica_.installer().inspect(context, key);
 }

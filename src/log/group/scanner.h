@@ -32,16 +32,14 @@ class NameWalk {
   std::string cursor_;
 };
 
+/// Returns those of `names` whose objects are not the ones that `catalog` expects there.
+[[nodiscard]] Task<std::vector<NameWalk::Name>> select_unexpected(
+    const Context& context, Catalog& catalog, std::vector<NameWalk::Name> names);
+
 /// Finds the changes of other programs, and has the installer inspect those names.
 /// Thread safety: engine executor only; calls may run concurrently.
 class Scanner {
  public:
-  /// The names that the last complete scan could not import.
-  struct Omissions {
-    std::uint64_t left_out = 0;
-    std::uint64_t unreadable = 0;
-  };
-
   /// All arguments must outlive this object.
   Scanner(Replica& replica, replica::ExternalChanges& pace)
       : store_(replica.store()), replica_(replica), pace_(pace) {}
@@ -52,6 +50,11 @@ class Scanner {
   [[nodiscard]] Task<ExternalChange> import_change(const Context& context, const std::string& key,
                                                    const ChangeHint& hint);
 
+  /// Imports the objects that were still being written when they were last seen.
+  /// Errors: those of `import_change`.
+  [[nodiscard]] Task<void> import_settled(const Context& context);
+  /// Returns the names that the last complete scan of a target could not read. Those of a primary
+  /// are in the log.
   [[nodiscard]] const Omissions& omissions() const { return omissions_; }
 
  private:
@@ -64,6 +67,7 @@ class Scanner {
   Replica& replica_;
   replica::ExternalChanges& pace_;
   Omissions omissions_;
+  std::set<std::string> unsettled_;
 };
 
 }  // namespace godwit::log

@@ -1,7 +1,12 @@
 #include "log/group/verifier.h"
 
+#include <fmt/core.h>
+
+#include <unordered_set>
+
 #include "log/group/scanner.h"
 #include "log/local/resuming_body.h"
+#include "store/objects.h"
 #include "transfer/block_checksums.h"
 #include "transfer/bodies.h"
 #include "world/for_each.h"
@@ -25,10 +30,25 @@ enum class Verdict : std::uint8_t {
 constexpr std::array kOlderTables{format::VERSION, format::RETAINED, format::REVIEW,
                                   format::SIBLING};
 
+/// The hashes of the names of a store's spares.
+using SpareNames = std::unordered_set<std::size_t>;
+
+std::size_t hash_of(const std::string& name) { return std::hash<std::string>()(name); }
+
+Task<SpareNames> list_spares(const Context& context, Store& store) {
+  SpareNames names;
+  for (const auto listing = store.list({.prefix = std::string(kSpareKeys)});;) {
+    GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(context));
+    if (page.empty()) co_return names;
+    for (const ListEntry& spare : page) names.insert(hash_of(spare.key));
+  }
+}
+
 class Verifier {
  public:
   Verifier(const Context& context, ReplicaSet& stores, Member& store, const Comparison& comparison)
       : context_(context),
+        stores_(stores),
         primary_(stores.local()),
         store_(store),
         comparison_(comparison),
@@ -46,6 +66,7 @@ class Verifier {
 
   Task<void> compare() {
     constexpr std::size_t kConcurrentKeys = 16;
+    if (&store_ != &primary_) GODWIT_CO_CHECK(co_await list_primary());
     for (NameWalk walk(store_.store(), primary_.replica()->catalog(), options_.prefix);;) {
       GODWIT_CO_TRY(const std::vector<NameWalk::Name> names, co_await walk.next(context_));
       if (names.empty()) break;
@@ -54,27 +75,69 @@ class Verifier {
           co_await for_each_index(context_.world(), names.size(), kConcurrentKeys, visit));
       if (options_.progress) options_.progress({report_.found.total});
     }
-    for (const format::Table table : kOlderTables) {
-      if (options_.level == VerifyLevel::content) GODWIT_CO_CHECK(co_await read_table(table));
-    }
+    if (&store_ != &primary_) GODWIT_CO_CHECK(co_await check_older_versions(primary_));
+    GODWIT_CO_CHECK(co_await check_older_versions(store_));
+    for (const std::string& key : unmanaged_) GODWIT_CO_CHECK(co_await visit_unmanaged(key));
+    // A repair of the primary imports the other programs' writes there.
+    if (comparison_.repairs && suspects_.size() + unmanaged_.size() > 0)
+      GODWIT_CO_CHECK(co_await stores_.catch_up(context_, store_));
     co_return co_await remove_extras();
   }
 
   Task<void> read_everything() {
-    GODWIT_CO_CHECK(co_await read_table(format::OBJECT));
-    for (const format::Table table : kOlderTables) GODWIT_CO_CHECK(co_await read_table(table));
+    GODWIT_CO_CHECK(co_await read_table(store_, format::OBJECT, nullptr));
+    for (const format::Table table : kOlderTables)
+      GODWIT_CO_CHECK(co_await read_table(store_, table, nullptr));
     co_return Result<void>();
   }
 
  private:
   using Judge = std::function<Task<Verdict>()>;
 
+  /// Finds the names at the primary that another program has changed.
+  Task<void> list_primary() {
+    Replica& primary = *primary_.replica();
+    for (NameWalk walk(primary_.store(), primary.catalog(), options_.prefix);;) {
+      GODWIT_CO_TRY(std::vector<NameWalk::Name> names, co_await walk.next(context_));
+      if (names.empty()) co_return Result<void>();
+      GODWIT_CO_TRY(names,
+                    co_await select_unexpected(context_, primary.catalog(), std::move(names)));
+      for (const auto& [key, object, row] : names) {
+        // The status already shows a refused key.
+        if (primary.installer().refusals().contains(key)) continue;
+        if (!row) unmanaged_.push_back(key);
+        if (row && !(object && object->etag.empty())) suspects_.insert(key);
+      }
+    }
+  }
+
+  /// Another program's object at the primary is missing at the target. A repair imports the object.
+  Task<void> visit_unmanaged(const std::string& key) {
+    GODWIT_CO_TRY(const auto object, co_await head_if_exists(context_, primary_.store(), key));
+    const RowKey name{.key = key};
+    GODWIT_CO_TRY(const bool has_moved, co_await is_in_flight(primary_, name, std::nullopt));
+    // An upload may be staged under its key's name.
+    if (!object || has_moved ||
+        is_body_id_of(body_id_of(*object), primary_.options().replica.group, key))
+      co_return Result<void>();
+    ++report_.found.total;
+    ++report_.found.primary_count;
+    ++report_.found.missing;
+    godwit::Finding finding{store_.name(), FindingKind::missing, key};
+    if (comparison_.sink) GODWIT_CO_CHECK(co_await comparison_.sink(std::move(finding)));
+    if (!comparison_.repairs) co_return Result<void>();
+    const auto change = co_await primary_.replica()->installer().inspect(context_, key);
+    ++(change ? report_.repaired : report_.failed);
+    co_return context_.check();
+  }
+
   Task<void> visit_name(const NameWalk::Name& name) {
     report_.found.primary_count += name.row ? 1 : 0;
     report_.found.target_count += name.object ? 1 : 0;
     Result<Verdict> verdict = co_await judge_name(name);
     // A damaged copy at the primary matters as much.
-    if (verdict == Verdict::same && options_.level == VerifyLevel::content) {
+    if (verdict == Verdict::same &&
+        (options_.level == VerifyLevel::content || suspects_.contains(name.key))) {
       const Judge read = [&] { return judge_bytes(primary_, *name.row); };
       if (Result<Verdict> own = co_await read(); own != Verdict::same && own != Verdict::unproven)
         co_return co_await conclude(primary_, name.key, name.row, std::move(own));
@@ -82,7 +145,19 @@ class Verifier {
     co_return co_await conclude(store_, name.key, name.row, std::move(verdict));
   }
 
-  Task<void> read_table(format::Table table) {
+  /// Reads the older versions at the level `content`, and otherwise only lists their spares.
+  Task<void> check_older_versions(Member& member) {
+    std::optional<SpareNames> listed;
+    if (options_.level != VerifyLevel::content) {
+      GODWIT_CO_TRY(listed, co_await list_spares(context_, member.store()));
+    }
+    for (const format::Table table : kOlderTables)
+      GODWIT_CO_CHECK(co_await read_table(member, table, listed ? &*listed : nullptr));
+    co_return Result<void>();
+  }
+
+  /// Reads the bodies of `table`, or with `listed`, those whose spares that listing lacks.
+  Task<void> read_table(Member& member, format::Table table, const SpareNames* listed) {
     constexpr std::size_t kPageSize = 1000;
     for (RowKey after{table, ""};;) {
       GODWIT_CO_TRY(const std::vector<Row> rows, co_await primary_.replica()->catalog().scan(
@@ -90,9 +165,19 @@ class Verifier {
       if (rows.empty()) co_return Result<void>();
       after = RowKey::of(rows.back());
       for (const Row& row : rows) {
-        if (row.body().block_checksums().empty()) continue;
-        Result<Verdict> verdict = co_await judge_bytes(store_, row);
-        GODWIT_CO_CHECK(co_await conclude(store_, row.key(), row, std::move(verdict)));
+        if (listed != nullptr) {
+          GODWIT_CO_TRY(const auto body,
+                        co_await member.replica()->catalog().locate(context_, row.body().id()));
+          if (!body || !body->has_spare_object() || listed->contains(hash_of(body->spare_object())))
+            continue;
+        } else if (row.body().block_checksums().empty()) {
+          continue;
+        }
+        Result<Verdict> verdict = co_await judge_bytes(member, row);
+        // Each version counts once, for the target.
+        const bool is_counted = listed == nullptr && &member == &store_;
+        if (is_counted || !verdict || *verdict > Verdict::in_flight)
+          GODWIT_CO_CHECK(co_await conclude(member, row.key(), row, std::move(verdict)));
       }
     }
   }
@@ -189,7 +274,7 @@ class Verifier {
     Replica& replica = *member.replica();
     GODWIT_CO_TRY(const auto body, co_await replica.catalog().locate(context_, row.body().id()));
     if (!body) co_return false;
-    verdict == Verdict::damaged ? replica.installer().repair(*body)
+    verdict == Verdict::damaged ? replica.installer().repair(*body, comparison_.kind)
                                 : replica.installer().suspect(*body);
     GODWIT_CO_CHECK(co_await replica.installer().wait_until_done(context_, row.key()));
     GODWIT_CO_TRY(const Verdict after, co_await judge_bytes(member, row));
@@ -200,11 +285,22 @@ class Verifier {
   /// So many extra objects that they are most of the target suggest that the primary has lost data.
   Task<void> remove_extras() {
     const std::uint64_t limit = options_.max_delete.value_or(report_.found.target_count / 2);
-    if (options_.extra == Extra::keep || extras_.size() > limit) {
+    if (options_.extra == Extra::keep || extras_.size() > limit)
       report_.unchanged += extras_.size();
+    if (options_.extra == Extra::keep) co_return Result<void>();
+    if (extras_.size() > limit) {
+      const std::string message = fmt::format(
+          "nothing was removed: {} of the {} objects of '{}' would be deleted, but the limit is {}",
+          extras_.size(), report_.found.target_count, store_.name(), limit);
+      report_.error =
+          Error(Code::limit_exceeded, message)
+              .with_hint(fmt::format(
+                  "to delete these objects, run `godwit jobs repair {} --delete --max-delete {}`",
+                  store_.name(), extras_.size()));
       co_return Result<void>();
     }
     Installer& installer = store_.replica()->installer();
+    const std::shared_ptr<void> expected = store_.replica()->importer().expect_extras(extras_);
     for (const std::string& key : extras_) installer.doubt(key);
     for (const std::string& key : extras_) {
       GODWIT_CO_CHECK(co_await installer.wait_until_done(context_, key));
@@ -214,12 +310,15 @@ class Verifier {
   }
 
   const Context& context_;
+  ReplicaSet& stores_;
   Member& primary_;
   Member& store_;
   const Comparison& comparison_;
   const RepairOptions& options_;
   RepairReport report_;
   std::vector<std::string> extras_;
+  std::set<std::string> suspects_;  ///< keys whose objects at the primary differ from their rows
+  std::vector<std::string> unmanaged_;  ///< objects at the primary without a row
 };
 
 /// Returns the differences that are known after `report`. A comparison clears only the differences
@@ -266,7 +365,7 @@ asio::awaitable<RepairReport> compare_target(const Context& context, ReplicaSet&
 }
 
 asio::awaitable<RepairReport> scrub(const Context& context, ReplicaSet& stores, Member& member) {
-  const Comparison everything{.repairs = true};
+  const Comparison everything{.repairs = true, .kind = Installer::Repair::automatic};
   Verifier verifier(context, stores, member, everything);
   co_return co_await verifier.finish(verifier.read_everything());
 }

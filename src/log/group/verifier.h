@@ -14,12 +14,13 @@ struct Comparison {
   RepairOptions options;  ///< without `copy_back`
   bool repairs = false;
   FindingSink sink = {};
+  Installer::Repair kind = Installer::Repair::requested;
 };
 
-/// Compares the plain objects of `target` with the primary's rows. At the level `content`, also
-/// reads the primary's copies and the older versions. An error that ends the comparison is in the
-/// report. The target's log records the remaining differences, for the status.
-/// REQUIRES: the store of `target` is open.
+/// Compares the plain objects of `target` with the primary's rows, and a local primary's objects
+/// too. At the level `content`, also reads the primary's copies and the older versions. An error
+/// that ends the comparison is in the report. The target's log records the remaining differences,
+/// for the status. REQUIRES: the store of `target` is open.
 [[nodiscard]] asio::awaitable<RepairReport> compare_target(const Context& context,
                                                            ReplicaSet& stores, Member& target,
                                                            const Comparison& comparison);

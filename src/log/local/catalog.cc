@@ -30,6 +30,7 @@ std::string key_of(const format::Row& row) { return key_of(RowKey::of(row)); }
 std::string pending_prefix(const std::string& key) { return kPending + key + '\0'; }
 
 bool is_in_final_place(const Location& body) {
+  if (body.is_damaged()) return false;
   if (body.role() == Location::CURRENT)
     return body.has_name() && body.spare_case() == Location::SPARE_NOT_SET;
   // For a lost body, nothing can be done either.
@@ -485,6 +486,7 @@ Task<void> Catalog::relocate(const Context& context, std::span<const Location> b
       GODWIT_TRY(const auto known, transaction.get<Location>(kLocations + body.id()));
       body.set_role(known ? known->role() : Location::OBSOLETE);
       if (has_place(body)) body.set_is_missing(false);
+      if (has_place(body) || body.role() != Location::CURRENT) body.clear_is_held();
       if (!is_in_final_place(body)) body.set_is_pending(true);
       transaction.put(body, known);
     }

@@ -1,6 +1,7 @@
 #include "log/local/importer.h"
 
 #include "base/checksum.h"
+#include "base/described.h"
 #include "log/decide/decide.h"
 #include "log/decide/history.h"
 #include "store/objects.h"
@@ -24,12 +25,28 @@ bool is_leftover(const std::string& group, const Finding& finding) {
   return is_body_id_of(id, group, finding.key) && id != body_id_in(finding.row);
 }
 
+/// Returns the first of `names`, as many as a system record has room for.
+std::map<std::string, std::string> first_names(const Omissions::Names& names) {
+  constexpr Bytes kMaxSize = 24 * kKiB;
+  std::map<std::string, std::string> first;
+  Bytes size = 0;
+  for (const auto& [key, reason] : names.reasons) {
+    if ((size += key.size() + reason.size()) <= kMaxSize) first.emplace(key, reason);
+  }
+  return first;
+}
+
 }  // namespace
 
 PlainListing::PlainListing(Store& store, const std::string& after, const std::string& prefix) {
   ListOptions range{.prefix = prefix, .start_after = after, .end_before = std::string(kOwnKeys)};
-  range.left_out = [this](const std::string&, std::string_view) { ++left_out_; };
-  range.unreadable = [this](const std::string&, std::string_view) { ++unreadable_; };
+  range.left_out = [this](const std::string& key, std::string_view what) {
+    omissions_.left_out.add(key, what);
+  };
+  range.unreadable = [this](const std::string& key, std::string_view why) {
+    unreadable_.insert(key);
+    omissions_.unreadable.add(key, why);
+  };
   if (after < kOwnKeys) ranges_.push_back(store.list(range));
   range.start_after = std::max(after, std::exchange(range.end_before, {}) + "\U0010ffff");
   ranges_.push_back(store.list(range));
@@ -41,6 +58,48 @@ Task<std::vector<ListEntry>> PlainListing::next(const Context& context) {
     if (!page.empty()) co_return page;
   }
   co_return std::vector<ListEntry>();
+}
+
+bool PlainListing::has_skipped(std::string_view key) const {
+  for (auto end = key.find('/'); end != std::string_view::npos; end = key.find('/', end + 1)) {
+    if (unreadable_.contains(key.substr(0, end + 1))) return true;
+  }
+  return unreadable_.contains(key);
+}
+
+Task<std::map<std::string, Omissions>> read_omissions(const Context& context, Catalog& catalog) {
+  const RowKey key{format::RECORD, std::string(kOmissionsKey)};
+  GODWIT_CO_TRY(const OptionalRow record, co_await catalog.find(context, key));
+  std::map<std::string, Omissions> by_store;
+  std::string store;
+  Omissions found;
+  if (record && unpack(record->value(), store, found.left_out.count, found.left_out.reasons,
+                       found.unreadable.count, found.unreadable.reasons))
+    by_store[store] = std::move(found);
+  co_return by_store;
+}
+
+Task<void> Importer::record_omissions(const Context& context, const Omissions& found) {
+  const RowKey key{format::RECORD, std::string(kOmissionsKey)};
+  const std::string value =
+      found == Omissions() ? ""
+                           : pack(options_.store, found.left_out.count, first_names(found.left_out),
+                                  found.unreadable.count, first_names(found.unreadable));
+  GODWIT_CO_TRY(const OptionalRow record, co_await parts_.catalog.find(context, key));
+  if (value == (record ? record->value() : "")) co_return Result<void>();
+  co_return co_await parts_.sequencer.write(context, [&](Draft& draft) -> Result<void> {
+    draft.entry.set_bucket(".");
+    value.empty() ? draft.erase(key) : draft.put(record_row(key.key, value));
+    return {};
+  });
+}
+
+std::shared_ptr<void> Importer::expect_extras(const std::vector<std::string>& keys) {
+  extras_.insert(keys.begin(), keys.end());
+  return {this, [keys](Importer* importer) {
+            for (const std::string& key : keys)
+              importer->extras_.erase(importer->extras_.find(key));
+          }};
 }
 
 Task<void> Importer::start(const Context& context) {
@@ -76,6 +135,7 @@ Task<void> Importer::adopt_page(const Context& context) {
     co_return Result<void>();
   };
   GODWIT_CO_CHECK(co_await for_each_index(world_, page.size(), kConcurrentHeads, complete));
+  if (page.empty()) GODWIT_CO_CHECK(co_await record_omissions(context, listing_->omissions()));
   std::vector<format::Row> versions;
   for (const ListEntry& object : page) {
     if (!object.etag.empty() && !in_use_.contains(object.key))
@@ -135,6 +195,7 @@ Task<ExternalChange> Importer::review_at_target(const Context& context, const Fi
   version.mutable_body()->set_id(stranger_id(options_.store, *finding.object));
   format::Row item = review_item(std::move(version));
   item.set_is_leftover(is_leftover(options_.group, finding));
+  item.set_is_extra(extras_.contains(finding.key));
   // The earlier objects of a new target are no changes, and neither are godwit's own.
   item.set_awaits_replay(options_.submits_changes && !parts_.journal.notes().is_filling() &&
                          !is_ours);
@@ -146,6 +207,7 @@ Task<ExternalChange> Importer::review_at_target(const Context& context, const Fi
 
 Task<ExternalChange> Importer::review(const Context& context, const Finding& finding) {
   if (!parts_.sequencer.is_leading()) co_return co_await review_at_target(context, finding);
+  if (!finding.object && finding.is_held) co_return ExternalChange::held;
   const ExternalChange change = finding.object ? ExternalChange::written : options_.on_delete();
   if (change == ExternalChange::kept || change == ExternalChange::held) co_return change;
   OptionalRow version;

@@ -3,7 +3,9 @@
 #include <set>
 
 #include "log/local/installer.h"
+#include "log/local/learned_checksums.h"
 #include "log/local/sequencer.h"
+#include "store/omissions.h"
 
 // Brings the objects of other programs into the log.
 //
@@ -19,15 +21,23 @@ class PlainListing final : public Listing {
   PlainListing(Store& store, const std::string& after, const std::string& prefix = {});
   [[nodiscard]] Task<std::vector<ListEntry>> next(const Context& context) override;
 
-  /// Returns the number of names so far that are no objects, and that could not be read.
-  [[nodiscard]] std::uint64_t left_out() const { return left_out_; }
-  [[nodiscard]] std::uint64_t unreadable() const { return unreadable_; }
+  /// Returns the names so far that are no objects, and that could not be read.
+  [[nodiscard]] const Omissions& omissions() const { return omissions_; }
+  /// Returns true if the listing has skipped `key` or one of its folders as unreadable.
+  [[nodiscard]] bool has_skipped(std::string_view key) const;
 
  private:
   std::deque<std::unique_ptr<Listing>> ranges_;
-  std::uint64_t left_out_ = 0;
-  std::uint64_t unreadable_ = 0;
+  Omissions omissions_;
+  std::set<std::string, std::less<>> unreadable_;
 };
+
+/// The record of the names that the last listing of a primary could not import.
+inline constexpr std::string_view kOmissionsKey = ".godwit/system/omissions";
+
+/// Returns that record, under the name of its store. Errors: the catalog's.
+[[nodiscard]] Task<std::map<std::string, Omissions>> read_omissions(const Context& context,
+                                                                    Catalog& catalog);
 
 /// Errors of all calls: the store's, the catalog's, and those of Sequencer::write.
 /// Thread safety: engine executor only; calls may run concurrently.
@@ -54,7 +64,7 @@ class Importer {
   };
 
   Importer(World& world, Parts parts, Options options)
-      : world_(world), parts_(parts), options_(std::move(options)) {}
+      : world_(world), parts_(parts), options_(std::move(options)), checksums_(parts.sequencer) {}
 
   /// Reads how far the adoption has come. Call this before the store's epoch begins.
   [[nodiscard]] Task<void> start(const Context& context);
@@ -73,6 +83,11 @@ class Importer {
   /// Commits an entry that explains `finding`, unless the key has changed meanwhile. A target only
   /// asks the primary for a review item, and returns `held`.
   [[nodiscard]] Task<ExternalChange> review(const Context& context, const Finding& finding);
+  /// Commits the omissions of a complete listing, if those have changed.
+  [[nodiscard]] Task<void> record_omissions(const Context& context, const Omissions& found);
+  /// Marks the review items of `keys` as an operator's removals, while the result exists.
+  [[nodiscard]] std::shared_ptr<void> expect_extras(const std::vector<std::string>& keys);
+  [[nodiscard]] LearnedChecksums& checksums() { return checksums_; }
 
  private:
   [[nodiscard]] Task<void> adopt_page(const Context& context);
@@ -88,6 +103,8 @@ class Importer {
   std::string cursor_;                     ///< the last adopted key
   std::set<std::string> in_use_;           ///< later keys, of which a listing may be outdated
   ConditionVariable adopted_;
+  std::multiset<std::string> extras_;
+  LearnedChecksums checksums_;
 };
 
 }  // namespace godwit::log

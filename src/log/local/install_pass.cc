@@ -3,6 +3,7 @@
 
 #include "log/decide/attributes.h"
 #include "log/local/installer.h"
+#include "log/local/resuming_body.h"
 #include "replica/format/marker.h"
 #include "store/etag.h"
 #include "store/objects.h"
@@ -32,6 +33,48 @@ Task<bool> is_intact(Body& body) {
   if (!read && read.error().code() != Code::corrupted) co_return fail(read.error());
   co_return read.has_value();
 }
+
+Error held_removal() {
+  return Error(Code::corrupted,
+               "another program has deleted the object, beyond max_deletes_per_hour")
+      .with_hint("restore the object, or drop the review item to delete the other copies");
+}
+
+Error disputed_damage() {
+  return Error(
+             Code::corrupted,
+             "another program's object has changed silently, and no checksum proves which is right")
+      .with_hint("`godwit jobs repair --level content` restores the first copy");
+}
+
+/// Reads a damaged body, and changes between the other stores and this one at each damaged block.
+struct BlockPatcher {
+  enum class Side : std::uint8_t { others, own };
+
+  /// `failed_at` is where the opposite side has met damage, if it has.
+  [[nodiscard]] Task<GetResult> open(Side side, ByteRange rest,
+                                     std::optional<Bytes> failed_at) const {
+    const auto change_sides = [this, side, failed_at](ByteRange next,
+                                                      Error damage) -> Task<GetResult> {
+      if (failed_at == next.offset) co_return fail(std::move(damage));
+      co_return co_await open(side == Side::own ? Side::others : Side::own, next, next.offset);
+    };
+    Result<GetResult> object = no_such_object();
+    if (side == Side::own) object = co_await bodies.open(context, content, body, rest);
+    if (side == Side::others) object = co_await others.open(context, content, rest);
+    if (!object && is_unreadable(object.error()))
+      co_return co_await change_sides(rest, object.error());
+    if (object)
+      object->body = std::make_unique<ResumingBody>(std::move(object->body), rest, change_sides);
+    co_return object;
+  }
+
+  const Context& context;
+  Bodies& bodies;
+  OtherStores& others;
+  const format::Body& content;
+  const Location& body;
+};
 
 }  // namespace
 
@@ -123,6 +166,12 @@ class Installer::Pass {
       }
     }
     for (Location& body : state_.bodies) {
+      // An earlier process has failed to repair the body.
+      if (body.is_damaged() && body.role() != Location::OBSOLETE &&
+          work != installer_.work_.end()) {
+        work->second.damaged.insert(body.id());
+        installer_.damage_.remaining.insert(body.id());
+      }
       const auto pin = installer_.pins_.find(body.id());
       if (body.role() != Location::OBSOLETE || pin == installer_.pins_.end()) continue;
       pin->second.has_kept_body = true;
@@ -214,7 +263,8 @@ class Installer::Pass {
         std::clamp<Duration>(world.wall_now() - since, kMinRefusalPause, kMaxRefusalPause);
     installer_.refused_.insert_or_assign(
         key_, Refusal{executed.error(), since, world.mono_now() + pause});
-    parts_.failures.report({"install an object", parts_.store.identity().url}, executed);
+    if (current() == nullptr || !current()->is_held())
+      parts_.failures.report({"install an object", parts_.store.identity().url}, executed);
     co_return Result<void>();
   }
 
@@ -323,6 +373,8 @@ class Installer::Pass {
       GODWIT_CO_TRY(const bool is_equal, co_await has_bytes_of(body));
       if (!is_equal) continue;
       if (id != body.id()) body.set_is_adopted(true);
+      body.clear_is_damaged();
+      installer_.damage_.remaining.erase(body.id());
       co_return &body;
     }
     co_return nullptr;
@@ -343,6 +395,7 @@ class Installer::Pass {
     for (Location& body : state_.bodies) {
       const std::string before = body.SerializeAsString();
       body.set_has_name(&body == named);
+      if (body.has_name()) body.clear_is_held();
       body.set_is_edited(id == body.id() && !body.has_name() &&
                          (named == nullptr || body.is_edited()));
       if (body.has_name()) body.set_store_etag(std::exchange(stranger_, {})->etag);
@@ -373,7 +426,10 @@ class Installer::Pass {
                                 work->second.written > work->second.installed &&
                                 (!state_.row || has_spare);
     const bool is_missing = current() != nullptr && current()->is_missing();
-    const Finding finding{key_, stranger_, state_.row, is_uninstalled, has_spare, is_missing};
+    const bool is_held = current() != nullptr && current()->is_held();
+    const Finding finding{key_,      stranger_,  state_.row, is_uninstalled,
+                          has_spare, is_missing, is_held};
+    const std::string id = current() != nullptr ? current()->id() : "";
     // The review may wait for an entry that needs a pause, so the pass counts as waiting meanwhile.
     ++installer_.waiting_;
     if (installer_.is_paused_) installer_.changed_.notify_all();
@@ -384,6 +440,11 @@ class Installer::Pass {
     GODWIT_CO_CHECK(change);
     GODWIT_CO_CHECK(resumed);
     GODWIT_CO_CHECK(co_await read_state());
+    const bool holds_removal = !stranger_ && change == ExternalChange::held;
+    if (current() != nullptr && current()->id() == id && current()->is_held() != holds_removal) {
+      current()->set_is_held(holds_removal);
+      GODWIT_CO_CHECK(co_await save());
+    }
     co_return change;
   }
 
@@ -413,7 +474,7 @@ class Installer::Pass {
     if (has_vanished()) {
       const std::string id = current()->id();
       GODWIT_CO_TRY(const ExternalChange change, co_await review());
-      if (change == ExternalChange::held) co_return fail(lost_body());
+      if (change == ExternalChange::held) co_return fail(held_removal());
       if (change != ExternalChange::kept || current() == nullptr || current()->id() != id) {
         is_seen_ = false;
         co_return Result<void>();
@@ -432,7 +493,13 @@ class Installer::Pass {
       content.emplace().set_id(body.id());
       content->set_size(body.size());
     }
-    GODWIT_CO_TRY(const GetResult source, co_await open_elsewhere(*content));
+    std::optional<BlockPatcher> patcher;
+    if (tried_.contains(body.id()) && has_place(body) && parts_.others != nullptr &&
+        body.size() > 0 && is_verified_before_release(*content))
+      patcher.emplace(context_, parts_.bodies, *parts_.others, *content, body);
+    auto opening = patcher ? patcher->open(BlockPatcher::Side::others, {0, body.size()}, {})
+                           : open_elsewhere(*content);
+    GODWIT_CO_TRY(const GetResult source, co_await std::move(opening));
     const PutOptions options{.metadata = with_body_id(source.info.metadata, body.id())};
     co_return co_await write_spare(body, [&](const std::string& name) {
       return parts_.bodies.stream(context_, source, name, options);
@@ -441,13 +508,20 @@ class Installer::Pass {
 
   /// Tries each damaged body once in a pass.
   Task<void> repair_damage() {
-    std::set<std::string>& damaged = installer_.work_.at(key_).damaged;
-    for (const std::string& id : std::set(damaged)) {
+    Work& work = installer_.work_.at(key_);
+    for (const std::string& id : std::set(work.damaged)) {
       if (!tried_.insert(id).second) continue;
       Location* const body = find_body([&id](const Location& each) { return each.id() == id; });
-      if (body != nullptr && body->role() != Location::OBSOLETE) {
-        const Result<void> filled = co_await fill(*body);
+      if (body != nullptr && body->role() != Location::OBSOLETE &&
+          installer_.damage_.remaining.contains(id)) {
+        GODWIT_CO_TRY(const auto content, co_await parts_.catalog.content_of(context_, *body));
+        const bool is_disputed = work.requested.erase(id) == 0 && content &&
+                                 !content->adopted_etag().empty() &&
+                                 !content->block_checksums().empty();
+        Result<void> filled = fail(disputed_damage().at(location_of(parts_.store, "get", key_)));
+        if (!is_disputed) filled = co_await fill(*body);
         parts_.failures.report({"repair an object", parts_.store.identity().url}, filled);
+        body->set_is_damaged(!filled && has_place(*body));
         if (!filled) continue;
         if (body == current() && body->has_name()) {
           if (Result<void> replaced = co_await replace(); !replaced) {
@@ -458,7 +532,7 @@ class Installer::Pass {
         context_.world().mark("a damaged body is repaired");
         ++installer_.damage_.repaired;
       }
-      damaged.erase(id);
+      work.damaged.erase(id);
       installer_.damage_.remaining.erase(id);
     }
     co_return Result<void>();
@@ -473,6 +547,7 @@ class Installer::Pass {
     }
     release(body);
     body.set_spare_object(name);
+    body.clear_is_held();
     const Result<void> saved = co_await save();
     saved ? parts_.bodies.mark_recorded(name) : parts_.bodies.discard(name);
     co_return saved;
@@ -610,6 +685,7 @@ class Installer::Pass {
     refusal->second.lacks_body =
         refusal->second.error.code() == Code::corrupted || find_body(is_lacking) != nullptr;
     refusal->second.lacks_current = current() != nullptr && is_lacking(*current());
+    refusal->second.is_held = refusal->second.lacks_current && current()->is_held();
     co_return refusal->second.next_attempt;
   }
 

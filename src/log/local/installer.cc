@@ -147,8 +147,9 @@ void Installer::suspect(const Location& body) {
   work_.at(body.key()).suspects.insert(body.id());
 }
 
-void Installer::repair(const Location& body) {
+void Installer::repair(const Location& body, Repair kind) {
   suspect(body);
+  if (kind == Repair::requested) work_.at(body.key()).requested.insert(body.id());
   damage_.remaining.insert(body.id());
   work_.at(body.key()).damaged.insert(body.id());
 }

@@ -33,6 +33,7 @@ struct Finding {
   bool is_uninstalled = false;  ///< The last write awaits its install, so it is the later one.
   bool has_spare = false;       ///< The store still has the body of `row`.
   bool is_missing = false;      ///< The store has never had that body.
+  bool is_held = false;         ///< An earlier review has left the delete to an operator.
 };
 
 /// Returns the error for a body that is nowhere in the store.
@@ -80,8 +81,11 @@ class Installer {
   void doubt(const std::string& key, MonoTime late_until = {});
   /// Schedules the key of a body whose copies may be gone.
   void suspect(const format::Location& body);
-  /// Replaces the copies of a damaged body by one from another store, if possible.
-  void repair(const format::Location& body);
+  enum class Repair : std::uint8_t { automatic, requested };
+  /// Replaces the copies of a damaged body by one from another store, if possible. The checksums
+  /// of another program's object stem from a later read, so only an operator can request its
+  /// repair.
+  void repair(const format::Location& body, Repair kind = Repair::automatic);
   /// Schedules a key that an earlier process may have installed, wholly or in part.
   void inherit(const std::string& key);
   /// Records that a request has just failed. Returns the time until which it can take effect.
@@ -139,6 +143,7 @@ class Installer {
     MonoTime next_attempt;
     bool lacks_body = false;     ///< The store has no copy of one of the key's bodies.
     bool lacks_current = false;  ///< The store has no copy of the current body.
+    bool is_held = false;        ///< Another program's delete awaits review.
   };
   [[nodiscard]] const std::map<std::string, Refusal>& refusals() const { return refused_; }
   /// Returns true if the last write of a plain object or a spare has found the store full.
@@ -175,8 +180,9 @@ class Installer {
     bool is_awaited = false;
     /// The last pass has failed to commit a review. A close does not wait for such a key.
     bool awaits_review = false;
-    std::set<std::string> suspects;  ///< the IDs of further bodies to examine
-    std::set<std::string> damaged;   ///< those of them that await their repair
+    std::set<std::string> suspects;   ///< the IDs of further bodies to examine
+    std::set<std::string> damaged;    ///< those of them that await their repair
+    std::set<std::string> requested;  ///< those whose repair an operator has requested
     /// A body that may have the key's name, although the catalog does not know that yet.
     std::optional<format::Location> abandoned;
   };

@@ -2,6 +2,7 @@
 
 #include "log/decide/attributes.h"
 #include "log/local/resuming_body.h"
+#include "log/stored/old_format.h"
 #include "replica/format/marker.h"
 #include "replica/format/operation.h"
 #include "store/errors.h"
@@ -35,6 +36,20 @@ Result<GetResult> open_bytes(const format::Body& body, std::string_view bytes,
       .body = std::make_unique<MemoryBody>(std::string(bytes.substr(part.offset, part.size)))};
 }
 
+/// Returns the store's marker. A store of the old format counts as one without a marker.
+Task<std::optional<Marker>> find_marker(const Context& context, Replica::Resources resources,
+                                        const ReplicaOptions& options) {
+  auto marker = co_await read_marker(context, resources.store);
+  if (marker || marker.error().code() != Code::unsupported) co_return marker;
+  const replica::MarkerNames names{options.group, options.store};
+  GODWIT_CO_CHECK(co_await check_old_store(context, resources.store, names));
+  // The database may still have the catalog of that format.
+  Catalog catalog(context.world(), resources.database);
+  const format::Manifest no_rows;
+  GODWIT_CO_CHECK(co_await catalog.begin_load(context, no_rows));
+  co_return std::nullopt;
+}
+
 }  // namespace
 
 Replica::Replica(World& world, Resources resources, const ReplicaOptions& options, Marker marker)
@@ -57,7 +72,8 @@ Task<std::unique_ptr<Replica>> Replica::open(const Context& context, Resources r
     GODWIT_CO_TRY(std::string place, co_await mount->name(context));
     mount->bind(std::move(place));
   }
-  GODWIT_CO_TRY(const std::optional<Marker> found, co_await read_marker(context, store));
+  GODWIT_CO_TRY(const std::optional<Marker> found,
+                co_await find_marker(context, resources, options));
   const Marker marker =
       found.value_or(Marker{options.group, options.store, best_fencing(store.capabilities())});
   GODWIT_CO_CHECK(replica::check_marker_names(store, {marker.group, marker.store},
@@ -414,6 +430,10 @@ Task<GetResult> Replica::open_body(const Context& context, const format::Body& b
       co_return fail(std::move(damage));
     };
     if (!object && is_damage(store(), object.error())) installer_->repair(*location);
+    // A service checks its own disks, and would bill the further entry.
+    const bool learns = store().capabilities().no_late_writes && options_.merged_stores == nullptr;
+    if (object && !range && learns)
+      object->body = importer_->checksums().observe(location->key(), body, std::move(object->body));
     if (object) {
       object->body = std::make_unique<ResumingBody>(
           std::move(object->body), ByteRange{0, std::numeric_limits<Bytes>::max()}, repair);
@@ -442,7 +462,7 @@ Task<Replica::Object> Replica::read(const Context& context, RowFinder find, Acce
     if (row->has_body()) content = body ? co_await access(*row, *body) : no_such_object();
     if (content) {
       Metadata stored = std::exchange(content->info, info_of(*row)).metadata;
-      stored.user.erase(kBodyMetadata);
+      erase_own_metadata(stored);
       if (!row->body().adopted_etag().empty()) content->info.metadata = std::move(stored);
       co_return Object{*std::move(row), *std::move(content)};
     }

@@ -42,6 +42,7 @@ void add_own(const MeshStore& store, TargetStatus& status, GroupStatus& group) {
   group.left_out += own.left_out;
   group.unreadable += own.unreadable;
   group.being_written += own.being_written;
+  group.removals_held += own.removals_held;
   group.scrubs.insert(group.scrubs.end(), own.scrubs.begin(), own.scrubs.end());
 }
 

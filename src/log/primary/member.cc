@@ -241,6 +241,7 @@ StoreReport Member::report() const {
   report.refusals = installer.refusals().size();
   for (const auto& [key, refusal] : installer.refusals()) {
     if (report.refused_keys.size() < kMaxKeys) report.refused_keys.push_back(key);
+    if (refusal.is_held) continue;
     if (refusal.lacks_body) {
       ++report.holes;
     } else if (!report.refused_name) {

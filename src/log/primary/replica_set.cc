@@ -78,7 +78,13 @@ Task<void> ReplicaSet::open_members(const Context& context) {
     return std::ranges::any_of(members_, &Member::is_open) || local_->is_down_for({}) ||
            local_->fault()->outcome() != Outcome::unknown;
   }));
-  if (std::ranges::none_of(members_, &Member::is_open)) co_return fail(*local_->fault());
+  if (std::ranges::none_of(members_, &Member::is_open)) {
+    for (const Member& other : members_) {
+      if (&other != local_ && other.fault() != nullptr)
+        failures_.report({"open the store", other.name()}, Result<void>(fail(*other.fault())));
+    }
+    co_return fail(*local_->fault());
+  }
   if (!local_->is_open()) local_ = &*std::ranges::find_if(members_, &Member::is_open);
   co_return Result<void>();
 }

@@ -12,6 +12,7 @@
 #include "group/group_options.h"
 #include "http/client.h"
 #include "node/core/inventory.h"
+#include "node/log_core/log_origin.h"
 #include "node/stores/store_opener.h"
 #include "node/stores/vault.h"
 #include "replica/format/stamp.h"
@@ -109,7 +110,9 @@ Task<bool> find_foreign_object(const Context& context, Store& store) {
     for (const ListEntry& entry : page) {
       if (entry.key.starts_with(kOwnKeys) || entry.key.ends_with('/')) continue;
       GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, store, entry.key));
-      if (object && !object->metadata.user.contains(replica::kStampMetadata)) co_return true;
+      if (object && !object->metadata.user.contains(replica::kStampMetadata) &&
+          !object->metadata.user.contains(kBodyMetadata))
+        co_return true;
     }
     if (page.empty() || !page.back().key.starts_with(kOwnKeys)) break;
   }
@@ -187,6 +190,20 @@ Task<void> add_saved_creation(const Context& context, const GroupConfig& config,
   co_return Result<void>();
 }
 
+/// Appends the origin of a log in the `data_dir` of `config`, if any.
+Task<void> add_saved_origin(const Context& context, const GroupConfig& config,
+                            std::vector<std::uint64_t>& origins) {
+  for (const StoreConfig& store : config.stores) {
+    const std::string directory =
+        group::catalog_directory(config.data_dir, config.name, store.name);
+    GODWIT_CO_TRY(const auto origin, co_await origin_of_catalog(context, directory));
+    if (!origin) continue;
+    origins.push_back(*origin);
+    break;
+  }
+  co_return Result<void>();
+}
+
 asio::awaitable<void> keep_result(Task<void> task, Result<void>& into) {
   into = co_await std::move(task);
 }
@@ -226,14 +243,22 @@ bool are_names_swapped(const GroupConfig& config, const std::vector<StoreSpec>& 
   const group::GroupOptions options{.group = config.name, .data_dir = config.data_dir};
   CancelSource refuted;
   std::vector<WallTime> creations;
+  std::vector<std::uint64_t> origins;  // of the stores with a log
   std::vector<Visit> visits;
   for (std::size_t i = 0; i < stores.size(); ++i) {
     const auto read = [&, i](const Context& context, Store& store) -> Task<void> {
       GODWIT_CO_TRY(const group::StoredNames names, co_await group::load_names(world, options));
       GODWIT_CO_TRY(const auto marker, co_await replica::read_marker(context, store));
-      if (marker && marker->note &&
-          marker->names.group == (names.group.empty() ? config.name : names.group) &&
-          marker->names.store == names.stored(config.stores[1 - i].name)) {
+      const bool has_other_name =
+          marker && marker->names.group == (names.group.empty() ? config.name : names.group) &&
+          marker->names.store == names.stored(config.stores[1 - i].name);
+      std::optional<std::uint64_t> origin;
+      if (has_other_name && !marker->note) {
+        GODWIT_CO_TRY(origin, co_await origin_of_store(context, store));
+      }
+      if (origin) {
+        origins.push_back(*origin);
+      } else if (has_other_name && marker->note) {
         creations.push_back(marker->note->state.created);
       } else {
         refuted.cancel();
@@ -247,6 +272,10 @@ bool are_names_swapped(const GroupConfig& config, const std::vector<StoreSpec>& 
   if (refuted.token().cancelled()) return false;
   const Context unlimited(world);
   Result<void> saved;
+  if (!origins.empty()) {
+    world.run(keep_result(add_saved_origin(unlimited, config, origins), saved));
+    return saved && origins.size() >= 2 && std::ranges::min(origins) == std::ranges::max(origins);
+  }
   world.run(keep_result(add_saved_creation(unlimited, config, creations), saved));
   return saved && creations.size() >= 2 &&
          std::ranges::min(creations) == std::ranges::max(creations);

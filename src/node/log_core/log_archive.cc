@@ -39,6 +39,8 @@ std::optional<RestoreStep> plan_step(const History& history, const RestoreOption
 
 std::string reason_of(const log::format::Row& item) {
   if (log::is_set_aside(item)) return "a failover has voided this write";
+  if (item.is_extra())
+    return "another program has written this object, and a repair has removed it";
   return item.is_leftover() ? "a failed or replaced write has left this object behind"
                             : "another object has replaced this one";
 }
@@ -58,12 +60,31 @@ bool is_lost(const log::Installer::Refusal& refusal) {
   return refusal.error.code() == Code::corrupted && refusal.lacks_current;
 }
 
+/// Adds the names without a copy to `items`.
+void add_omissions(const std::map<std::string, Omissions>& by_store, const ReviewQuery& query,
+                   std::vector<ReviewItem>& items) {
+  for (const auto& [store, omissions] : by_store) {
+    std::map<std::string, std::string> reasons = omissions.unreadable.reasons;
+    // A symbolic link needs no decision, and would keep the list from ever being empty.
+    if (query.kind)
+      reasons.insert(omissions.left_out.reasons.begin(), omissions.left_out.reasons.end());
+    for (const auto& [key, reason] : reasons) {
+      items.push_back({.id = fmt::format("{}/{}/{}", to_string(ReviewKind::no_copy), store, key),
+                       .kind = ReviewKind::no_copy,
+                       .key = key,
+                       .store = store,
+                       .reason = reason});
+    }
+  }
+}
+
 class LogArchive final : public Archive {
  public:
   explicit LogArchive(log::PrimaryGroup& group) : group_(group) {}
 
   Task<ReviewPage> review(const Context& context, const ReviewQuery& query) override {
     const std::string& store = group_.stores().local().name();
+    if (!query.store.empty()) GODWIT_CO_CHECK(group_.stores().find(query.store));
     const log::RowKey first{log::format::REVIEW, ""};
     GODWIT_CO_TRY(auto rows,
                   co_await group_.replica().catalog().scan(context, query.prefix, first, SIZE_MAX));
@@ -100,7 +121,13 @@ class LogArchive final : public Archive {
                          .since = refusal.since});
       }
     }
+    GODWIT_CO_TRY(const auto omissions, co_await group_.omissions(context));
+    if (group_.stores().has_primary()) add_omissions(omissions, query, items);
     std::erase_if(items, [&query](const ReviewItem& item) {
+      // Every store keeps the conflicts and the set-aside writes.
+      const bool is_shared =
+          item.kind == ReviewKind::conflict || item.kind == ReviewKind::set_aside;
+      if (!is_shared && !query.store.empty() && item.store != query.store) return true;
       return item.kind != query.kind.value_or(item.kind) || item.id <= query.start_after ||
              !item.key.starts_with(query.prefix);
     });
@@ -111,6 +138,10 @@ class LogArchive final : public Archive {
 
   Task<void> resolve(const Context& context, const std::string& id, ReviewAction action,
                      const objects::FindBucket& find) override {
+    if (id.starts_with("no_copy/")) {
+      co_return fail(Error(Code::invalid_argument, "no action applies to a name without a copy")
+                         .with_hint("fix the cause, and sync the group"));
+    }
     const std::size_t begin = id.find('/') + 1;
     const std::size_t end = id.find('/', begin);
     const log::RowKey item{log::format::REVIEW, id.substr(end + 1), id.substr(begin, end - begin)};
@@ -127,6 +158,8 @@ class LogArchive final : public Archive {
     }
     if (id.starts_with("removal/") && action == ReviewAction::drop)
       co_return co_await remove_lost_key(context, item.key, find);
+    if (id.starts_with("removal/") && action == ReviewAction::restore)
+      co_return co_await restore_lost_key(context, item.key);
     if (!row || action == ReviewAction::retry)
       co_return fail(Code::invalid_argument, fmt::format("cannot {} {}", to_string(action), id));
     GODWIT_CO_TRY(const bool is_outdated, co_await has_later_write(context, *row));
@@ -227,6 +260,20 @@ class LogArchive final : public Archive {
   Task<bool> has_later_write(const Context& context, const log::format::Row& item) {
     return group_.replica().catalog().read(
         context, [&item](const log::Rows& rows) { return is_superseded(rows, item); });
+  }
+
+  /// Copies the current version of `key` back from another store.
+  Task<void> restore_lost_key(const Context& context, const std::string& key) {
+    log::Installer& installer = group_.replica().installer();
+    GODWIT_CO_TRY(const log::KeyState state,
+                  co_await group_.replica().catalog().state_of(context, key));
+    for (const log::format::Location& body : state.bodies) {
+      if (body.role() == log::format::Location::CURRENT && !log::has_place(body))
+        installer.repair(body, log::Installer::Repair::requested);
+    }
+    GODWIT_CO_CHECK(co_await installer.wait_until_done(context, key));
+    if (installer.refusals().contains(key)) co_return fail(log::lost_body());
+    co_return Result<void>();
   }
 
   /// Deletes `key`, unless its current version has a copy.
