@@ -10,6 +10,7 @@ from support.daemon import GROUP
 from support.fake_s3 import CREDENTIALS, FakeS3, refuse
 from support.gateway import client_of
 from support.memory_s3 import Object
+from support.plain_files import installed
 from support.wait import eventually
 
 KEYS = sorted(["folder/", "folder/file", "a", "a/b", "a/b/c", "a//b", "/a", "/", ".", "../up",
@@ -44,6 +45,7 @@ def start(gateway, primary):
 
 
 def assert_all_stores_hold(gateway, bodies):
+    gateway.daemon.wait_settled()
     for store in gateway.stores:
         assert list(gateway.list_store(store)) == sorted(bodies), store
         for key, body in bodies.items():
@@ -58,7 +60,7 @@ def test_a_folder_marker_reaches_directories_and_needs_no_attention(gateway, pri
     gateway.put("folder/", b"")
     gateway.put("folder/file", b"x")
     assert gateway.head("folder/")["ContentLength"] == 0
-    assert (gateway.home / "dir2/folder/file").read_bytes() == b"x"
+    installed(gateway.home / "dir2/folder/file", b"x")
     gateway.s3.delete_object(Bucket="bucket", Key="folder/file")
     assert_all_stores_hold(gateway, {"folder/": b""})
     eventually(lambda: "All is well." in gateway.daemon.cli("status").stdout)
@@ -98,7 +100,7 @@ def test_a_service_that_accepts_odd_keys_keeps_their_names(gateway, s3):
     objects["group/old//key"] = Object(b"old")
     start(gateway, "s3")
     gateway.put("/new", b"new")
-    assert objects["group//new"].body == b"new"
+    eventually(lambda: objects["group//new"].body == b"new", ignoring=(KeyError,))
     assert_all_stores_hold(gateway, {"old//key": b"old", "/new": b"new"})
 
 
@@ -115,8 +117,8 @@ def test_objects_of_other_tools_are_replicated_despite_their_dot_segments(gatewa
         bodies[key] = b"new"
     gateway.s3.delete_object(Bucket="bucket", Key="../b")
     del bodies["../b"]
-    assert objects["group/./a"].body == b"new" and not {"group/../b", "group/c/../new"} & objects.keys()
     gateway.daemon.wait_settled().stop()
+    assert objects["group/./a"].body == b"new" and not {"group/../b", "group/c/../new"} & objects.keys()
     shutil.rmtree(gateway.daemon.data_dir)
     start(gateway, "s3")
     assert_all_stores_hold(gateway, bodies)

@@ -7,9 +7,11 @@ import botocore.exceptions
 import pytest
 
 from support.commands import write_file
+from support.cores import IS_ON_LOG
 from support.daemon import SLOW_PRIMARY_TOLERANCE, paths_below
 from support.diverged import lost_in_a_failover
 from support.gateway import MIB, noise
+from support.plain_files import installed, only_older_version
 from support.regions import Regions
 from support.wait import eventually
 
@@ -21,7 +23,7 @@ SECRET = 'cluster_secret = "0123456789abcdef"\n'
 
 def flip_a_bit(path, offset=FLIP):
     """Damages a file as a disk would, so that its size and modification time stay."""
-    before = path.stat()
+    before = installed(path).stat()
     with path.open("r+b") as file:
         os.pwrite(file.fileno(), bytes([os.pread(file.fileno(), 1, offset)[0] ^ 1]), offset)
     os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
@@ -60,7 +62,7 @@ def test_a_move_in_parts_does_not_spread_damage(disks):
     flip_a_bit(disks.home / "dir/k")
     disks.s3.copy({"Bucket": "bucket", "Key": "k"}, "bucket", "moved")
     disks.s3.delete_object(Bucket="bucket", Key="k")
-    assert holds_body(disks.home / "dir/moved") and holds_body(disks.home / "dir2/moved")
+    assert all(holds_body(installed(disks.home / store / "moved")) for store in disks.stores)
 
 
 @pytest.mark.parametrize("coding", ["plain", "sse", "zstd"])
@@ -72,8 +74,8 @@ def test_a_part_of_an_older_version_is_verified(disks, coding):
     upload_in_odd_parts(disks, **({"ServerSideEncryption": "AES256"} if coding == "sse" else {}))
     version = disks.head("k")["VersionId"]
     disks.put("k", b"newer")
-    [older] = (disks.home / "dir/.godwit/versions/k").glob("~*")
-    flip_a_bit(older)
+    eventually(lambda: installed(disks.home / "dir/k").stat().st_size < MIB)
+    flip_a_bit(only_older_version(disks.home / "dir"))
     assert disks.get("k", VersionId=version, PartNumber=2) == BODY[5 * MIB + 1:]
 
 
@@ -184,9 +186,12 @@ def test_a_damaged_write_that_awaits_review_is_not_restored(gateway):
         gateway.put("k", b"lost")
     eventually(lambda: daemon.status()["set_aside"] == 1)
     daemon.wait_settled()
-    for path in paths_below(gateway.home):
-        if "conflicts" in path.parts and path.name == "k":
-            flip_a_bit(path, 0)
+    if IS_ON_LOG:
+        copies = [only_older_version(gateway.home / store) for store in "ab"]
+    else:
+        copies = [path for path in paths_below(gateway.home) if "conflicts" in path.parts and path.name == "k"]
+    for path in copies:
+        flip_a_bit(path, 0)
     refused = daemon.cli("review", "restore", "--prefix", "k", expect=None)
     assert "does not match its checksum" in refused.stdout + refused.stderr
     assert not (gateway.home / "b/k").exists()

@@ -14,7 +14,8 @@ ERRORS = (botocore.exceptions.ClientError, *CONNECTION_ERRORS)
 
 
 @pytest.fixture
-def nodes(build, tmp_path):
+def nodes(build, tmp_path, monkeypatch):
+    monkeypatch.setenv("GODWIT_TEST_LOSS_PAUSE", "0s")
     with contextlib.ExitStack() as stack:
         nodes = [stack.enter_context(Node(build / "godwit", tmp_path, name))
                  for name in ("fra", "ams", "nyc")]
@@ -108,7 +109,7 @@ def test_a_name_has_one_location_at_a_time(nodes, tmp_path):
             with raises_s3_error(409, "BucketAlreadyExists", winner):
                 create(fra, "g" if winner == "eu" else "eu")
             eventually(lambda: ams.put_object(Bucket="people", Key=f"k{number}"), ignoring=ERRORS)
-            paths = tmp_path.glob(f"*/people/k{number}")
+            paths = eventually(lambda: list(tmp_path.glob(f"*/people/k{number}")))
             assert {path.parts[-3].partition("-")[0] for path in paths} == {winner}
             with raises_s3_error(409, "BucketNotEmpty"):
                 fra.delete_bucket(Bucket="people")

@@ -8,6 +8,7 @@ import uuid
 
 import pytest
 
+from support.cores import IS_ON_LOG
 from support.daemon import SLOW_PRIMARY_TOLERANCE, remove_store
 from support.wait import eventually
 
@@ -117,7 +118,7 @@ def test_a_file_that_keeps_changing_counts_as_lag_and_is_replicated(daemon, tmp_
         eventually(lambda: lag_ms() > 1000)
         eventually(lambda: "external tools are writing 1 object;"
                    in daemon.cli("status", expect=(0, 1)).stdout)
-        eventually(lambda: "problem=cuts_voided" in daemon.log() or (tmp_path / "b/log").exists())
+        eventually(lambda: IS_ON_LOG or "problem=cuts_voided" in daemon.log() or (tmp_path / "b/log").exists())
         pause = 0.1
         eventually((tmp_path / "b/log").exists)
     finally:

@@ -4,6 +4,7 @@ import shutil
 
 import pytest
 
+from support.cores import IS_ON_LOG
 from support.daemon import GROUP
 from support.fake_s3 import CREDENTIALS, FakeS3, refuse
 from support.regions import GROUP as REGIONS_GROUP, Regions
@@ -56,6 +57,7 @@ def test_keys_with_stand_ins_collide_with_no_other_key(gateway):
     for key in keys:
         gateway.put(key, key.encode())
     assert [gateway.get(key).decode() for key in keys] == keys
+    gateway.daemon.wait_settled()
     assert {LATIN_1, "Müller", "M\ueffcller", ".godwit"} == set(os.listdir(gateway.home / "dir2"))
     gateway.daemon.verify("--level", "content")
 
@@ -156,4 +158,8 @@ def test_a_group_without_a_primary_counts_an_object_that_its_service_refuses(dae
         stores = {"a": service.url(), "b": f"file://{daemon.home}/b"}
         daemon.configure(stores=stores, topology="multi_primary").start(env=CREDENTIALS)
         eventually(lambda: has_files(daemon.home / "b", "public"))
-        eventually(lambda: without_copy(daemon) == ["private"])
+        # The log adopts the object from the listing, so the other store has a hole.
+        kind = "dead_letter" if IS_ON_LOG else "no_copy"
+        eventually(lambda: [item["key"] for item in daemon.get_json(f"{GROUP}/review?kind={kind}")["items"]]
+                   == ["private"])
+        daemon.cli("status", expect=1)

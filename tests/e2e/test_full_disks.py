@@ -6,6 +6,7 @@ import botocore.exceptions
 import pytest
 
 from support.gateway import MIB, b64, noise
+from support.plain_files import installed
 from support.small_disk import fill_disk
 from support.wait import eventually
 
@@ -75,11 +76,13 @@ def test_versions_are_deleted_after_another_program_has_filled_the_disk(gateway,
     current = disk / "objects/key"
 
     marker = delete(gateway, "key")["VersionId"]
-    assert not current.exists()
+    eventually(lambda: not current.exists())
     delete(gateway, "key", VersionId=marker)
-    assert gateway.get("key") == current.read_bytes() == LARGE[::-1] * 2
+    assert gateway.get("key") == LARGE[::-1] * 2
+    installed(current, LARGE[::-1] * 2)
     delete(gateway, "key", VersionId=new)
-    assert gateway.get("key", VersionId=old) == current.read_bytes() == LARGE
+    assert gateway.get("key", VersionId=old) == LARGE
+    installed(current, LARGE)
     assert gateway.head("key")["Metadata"] == {"age": "old"}
     gateway.daemon.wait_settled().verify("--level", "content")
     delete(gateway, "key", VersionId=old)

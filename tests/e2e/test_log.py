@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from support.commands import summary
+from support.commands import read_tree, summary
 from support.daemon import GROUP, write_private
 from support.gateway import MIB, noise, raises_s3_error
 from support.recovery import POLICY, fill, running, running_recovered, versions_in
@@ -434,7 +434,7 @@ def test_a_truncated_version_is_read_from_a_target(trio):
     assert trio.s3.get_object(Bucket="bucket", Key="k", VersionId=version)["Body"].read() == body
 
 
-def test_repair_overwrites_neither_of_two_copies_without_checksums(trio):
+def test_repair_never_overwrites_the_good_copy_of_an_adopted_file(trio):
     body = noise(100_000)
     (trio.home / "a").mkdir()
     (trio.home / "a/adopted").write_bytes(body)
@@ -442,8 +442,10 @@ def test_repair_overwrites_neither_of_two_copies_without_checksums(trio):
     eventually((trio.home / "b/adopted").exists)
     trio.daemon.wait_settled()
     damage_silently(trio.home / "a/adopted")
-    assert not run_job(trio, kind="repair", target="b", level="content")["all_well"]
+    # Until the log has the checksums of the first copy, either copy may be the damaged one.
+    is_repaired = run_job(trio, kind="repair", target="b", level="content")["all_well"]
     assert (trio.home / "b/adopted").read_bytes() == body
+    assert ((trio.home / "a/adopted").read_bytes() == body) == is_repaired
 
 
 def test_no_write_is_replayed_into_a_new_bucket_of_the_same_name(trio):
@@ -466,3 +468,55 @@ def test_no_write_is_replayed_into_a_new_bucket_of_the_same_name(trio):
     eventually(lambda: "Contents" not in s3.list_objects_v2(Bucket="other"))
     assert "Contents" not in s3.list_objects_v2(Bucket="tenant")
     assert "tenant/secret" in [item["key"] for item in trio.daemon.get_json(f"{GROUP}/review")["items"]]
+
+
+def write_with_the_old_core(gateway, monkeypatch, write):
+    """Calls `write` with a client of the old core, and selects the log for the next start."""
+    monkeypatch.delenv("GODWIT_TEST_CORE")
+    gateway.start(s3=NEW_BUCKETS, node='cluster_secret = "0123456789abcdef"\n', tls=True)
+    gateway.s3.create_bucket(Bucket="bucket")
+    write(gateway.s3)
+    assert gateway.daemon.wait_settled().stop() == 0
+    assert not (gateway.home / "dir/.godwit/log").exists()
+    monkeypatch.setenv("GODWIT_TEST_CORE", "log")
+
+
+def test_the_stores_of_the_old_format_are_adopted_as_plain_objects(gateway, monkeypatch):
+    bodies = {"a": b"small", "folder/b": noise(MIB), "odd//key": b"escaped"}
+
+    def write(_):
+        for key, body in bodies.items():
+            gateway.put(key, body, ContentType="text/plain", Metadata={"author": "ada"})
+
+    write_with_the_old_core(gateway, monkeypatch, write)
+    for _ in range(2):
+        gateway.crash_and_restart().daemon.wait_settled()
+        assert {key: gateway.get(key) for key in keys_in(gateway)} == bodies
+        head = gateway.head("a")
+        assert (head["ContentType"], head["Metadata"]) == ("text/plain", {"author": "ada"})
+        gateway.put("a", bodies["a"], ContentType="text/plain", Metadata={"author": "ada"})
+    gateway.daemon.verify("--level", "content")
+    assert not gateway.daemon.get_json(f"{GROUP}/review")["items"]
+
+
+@pytest.mark.parametrize("feature, cause", [("versions", "older versions"), ("lock", "object lock"),
+                                            ("sse", "encrypted objects"), ("sse-c", "encrypted objects")])
+def test_a_store_of_the_old_format_is_refused_if_adoption_would_lose_data(gateway, monkeypatch, feature, cause):
+    def write(s3):
+        if feature == "versions":
+            s3.put_bucket_versioning(Bucket="bucket", VersioningConfiguration={"Status": "Enabled"})
+        if feature == "lock":
+            s3.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)
+        encryption = {"sse": {"ServerSideEncryption": "AES256"},
+                      "sse-c": {"SSECustomerAlgorithm": "AES256", "SSECustomerKey": "k" * 32}}.get(feature, {})
+        for body in b"old", b"new":
+            gateway.put("a", body, **encryption)
+
+    write_with_the_old_core(gateway, monkeypatch, write)
+    before = read_tree(gateway.home / "dir/.godwit")
+    assert gateway.daemon.launch().wait_exit() != 0
+    assert "has the format of an earlier release" in gateway.daemon.log() and cause in gateway.daemon.log()
+    assert read_tree(gateway.home / "dir/.godwit") == before
+
+    monkeypatch.delenv("GODWIT_TEST_CORE")
+    assert keys_in(gateway.crash_and_restart()) == ["a"]

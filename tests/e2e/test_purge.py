@@ -3,19 +3,25 @@ import json
 
 import pytest
 
+from support.plain_files import older_versions
 from support.wait import eventually
 
 
-def older_versions(daemon, store):
-    """Returns the keys that have an older version in a directory store."""
-    folders = (daemon.home / store).glob(".godwit/shards/*/versions" if daemon.shards > 1 else ".godwit/versions")
-    return sorted(str(path.parent.relative_to(folder)) for folder in folders for path in folder.rglob("~*"))
+def wait_for_older_versions(daemon, store, keys):
+    """Waits until a directory store has an older version of just these keys."""
+    bodies = sorted(map(old_body, keys))
+    eventually(lambda: sorted(path.read_bytes() for path in older_versions(daemon.home / store)) == bodies,
+               ignoring=(OSError,))
+
+
+def old_body(key):
+    return key[-3:].encode()
 
 
 def test_purge_deletes_only_the_selected_older_versions_from_all_stores(daemon):
     daemon.configure(group='keep_versions = "30d"\n').start()
     for key in ("logs/1", "logs/2", "report"):
-        daemon.put(key, b"old")
+        daemon.put(key, old_body(key))
         daemon.put(key, b"current")
     daemon.wait_settled()
 
@@ -23,19 +29,19 @@ def test_purge_deletes_only_the_selected_older_versions_from_all_stores(daemon):
     assert "would delete 2 older versions (6 B per store)" in plan and "add --yes" in plan
     assert "deleted 0 older versions" in daemon.cli("prune", "versions", "--before", "1h", "--yes").stdout
     assert "deleted 0" in daemon.cli("prune", "versions", "--before=0s", "--prefix=report/", "--yes").stdout
-    assert older_versions(daemon, "a") == ["logs/1", "logs/2", "report"]
+    wait_for_older_versions(daemon, "a", ["logs/1", "logs/2", "report"])
 
     done = daemon.cli("prune", "versions", "--before", "0s", "--prefix", "g:logs/", "--yes", "--json")
     assert json.loads(done.stdout)["versions"] == 2
     daemon.wait_settled()
     for store in "abc":
-        eventually(lambda: older_versions(daemon, store) == ["report"], ignoring=(OSError,))
+        wait_for_older_versions(daemon, store, ["report"])
         assert (daemon.home / store / "logs/1").read_bytes() == b"current"
 
     assert daemon.stop() == 0
     daemon.configure().start()  # Without keep_versions, no version expires any more.
     assert "deleted 1 older version " in daemon.cli("prune", "versions", "--before", "0s", "--yes").stdout
-    assert older_versions(daemon, "a") == []
+    wait_for_older_versions(daemon, "a", [])
 
 
 @pytest.mark.quick
@@ -48,4 +54,4 @@ def test_a_target_that_missed_the_purge_does_not_bring_the_versions_back(daemon)
     assert "deleted 1 older version " in daemon.cli("prune", "versions", "--before", "0s", "--yes").stdout
     daemon.cli("targets", "resume", "b")
     daemon.wait_settled()
-    assert older_versions(daemon, "b") == []
+    wait_for_older_versions(daemon, "b", [])

@@ -8,6 +8,7 @@ import pytest
 
 from support import sites
 from support.commands import assert_error, run_tool, summary, write_file
+from support.cores import IS_ON_LOG
 from support.recovery import POLICY, fill, running, running_recovered, versions_in
 from support.serving import client_for, listen_options, serving, wait_until_well
 from support.wait import eventually
@@ -39,7 +40,8 @@ def run_example(godwit, commands, ports):
     return output
 
 
-def test_the_guide_restores_everything_from_the_backup_of_a_target(godwit, ports, pytestconfig):
+def test_the_guide_restores_everything_from_the_backup_of_a_target(godwit, ports, pytestconfig, monkeypatch):
+    monkeypatch.setenv("GODWIT_TEST_LOSS_PAUSE", "0s")
     page = (pytestconfig.rootpath / "docs/guides/backup-and-restore.md").read_text(encoding="utf-8")
     backup, check, restore = [re.findall(r"(?m)^\$ (.*)", block)
                               for block in re.findall(r"(?ms)^```console\n(.*?)^```$", page)]
@@ -148,7 +150,7 @@ def test_recover_checks_the_store_and_the_secret_before_it_writes(godwit, ports)
     write_file(godwit.home / "wrong", b"0123456789abcdef" * 2)
     write_file(godwit.home / "plain/photos/cat.jpg")
     run_tool(godwit, "cp", "-r", "a", "stripped")
-    shutil.rmtree(godwit.home / "stripped/.godwit/attributes")
+    shutil.rmtree(godwit.home / "stripped/.godwit" / ("checkpoints" if IS_ON_LOG else "attributes"))
     before = sorted(godwit.home.rglob("*"))
     for arguments, code, phrase in [
             (("a",), 2, "secret is missing"),
@@ -157,7 +159,7 @@ def test_recover_checks_the_store_and_the_secret_before_it_writes(godwit, ports)
             (("plain", *SECRET), 4, "not a store of godwit"),
             (("absent", *SECRET), 4, "not a store of godwit"),
             ((f"rocksdb://{godwit.home}/plain", *SECRET), 4, "not a store of godwit"),
-            (("stripped", *SECRET), 4, "--xattrs"),
+            (("stripped", *SECRET), 4, "checkpoint" if IS_ON_LOG else "--xattrs"),
             (("a", *SECRET, "--data-dir", "state"), 4, "already holds")]:
         assert_error(godwit("recover", *arguments, expect=code), phrase)
     kept = summary(godwit, "recover", "a", *SECRET, "--dry-run")

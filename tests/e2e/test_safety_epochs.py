@@ -7,7 +7,8 @@ from support.wait import eventually
 TARGETS = REGIONS[1:]
 
 
-def test_a_deleted_key_stays_deleted_when_the_former_primary_returns(make_daemon):
+def test_a_deleted_key_stays_deleted_when_the_former_primary_returns(make_daemon, monkeypatch):
+    monkeypatch.setenv("GODWIT_TEST_LOSS_PAUSE", "0s")
     regions = Regions(make_daemon).start()
     for region in TARGETS:
         regions[region].kill()

@@ -4,6 +4,7 @@ import shutil
 
 import pytest
 
+from support.cores import IS_ON_LOG
 from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE
 from support.regions import REGIONS, Regions
 from support.wait import eventually
@@ -31,6 +32,15 @@ def test_a_primary_that_vanishes_during_the_first_copy_is_not_replaced_or_forgot
     new.unlink()
     new.mkdir(exist_ok=True)  # The daemon creates the directory too.
 
+    path = f"{GROUP}/objects/doc0499"
+    if IS_ON_LOG:  # A store that has received nothing cannot take over, not even by force.
+        eventually(lambda: "in sync" in daemon.status().get("failover_hold", {}).get("why", ""))
+        assert daemon.cli("failover", "--yes", expect=None).returncode != 0
+        assert daemon.request("GET", path + "?timeout=2s")[0] in (503, 504)
+        away.rename(old)
+        eventually(lambda: daemon.request("GET", path) == (200, b"old"))
+        eventually(lambda: len(list(new.glob("doc*"))) == 500)
+        return
     eventually(lambda: "new is still syncing" in daemon.status().get("failover_hold", {}).get("why", ""))
     assert "syncing" in [problem["kind"] for problem in daemon.status()["attention"]]
     assert "syncing: " in daemon.cli("status", "--max-lag", "1h", expect=1).stdout
@@ -40,7 +50,6 @@ def test_a_primary_that_vanishes_during_the_first_copy_is_not_replaced_or_forgot
 
     daemon.cli("failover", "--yes", expect=None)
     assert daemon.status()["primary"] == "new"
-    path = f"{GROUP}/objects/doc0499"
     assert daemon.request("GET", path)[0] == 503
     assert daemon.request("PUT", path + "?expected=absent", b"new")[0] == 503
     assert daemon.request("GET", f"{GROUP}/objects")[0] == 503
@@ -86,10 +95,13 @@ def test_a_replaced_primary_that_reaches_no_node_reports_no_absent_keys(make_dae
         shutil.rmtree(regions["sgp1"].home / lost)
 
     regions.launch("sgp1")
-    eventually(lambda: regions.put("sgp1", "fresh", b"new") == 200)
+    if IS_ON_LOG:  # The empty store takes no writes either.
+        eventually(lambda: regions.put("sgp1", "fresh", b"new") == 503)
+    else:
+        eventually(lambda: regions.put("sgp1", "fresh", b"new") == 200)
+        assert "primary_sync" in regions.status("sgp1")
     assert regions.request("sgp1", "GET", "/objects")[0] == 503
     assert regions.get("sgp1", "k") == 503
-    assert "primary_sync" in regions.status("sgp1")
 
     regions.launch("nyc3")  # One complete replica suffices.
     eventually(lambda: "primary_sync" not in regions.status("sgp1"))

@@ -3,8 +3,10 @@ import os
 
 import pytest
 
+from support.cores import IS_ON_LOG
 from support.daemon import GROUP
 from support.gateway import MIB, noise
+from support.plain_files import installed, only_older_version
 from support.wait import eventually
 
 SYNC = 'mode = "sync"\n'
@@ -33,24 +35,25 @@ def put_locked_version(gateway):
 
 
 def older_version(gateway, store):
-    [path] = (gateway.home / store / ".godwit/versions/k").glob("~*")
-    return path
+    return only_older_version(gateway.home / store)
 
 
 @pytest.mark.parametrize("store", ["dir", "dir2"])
 def test_verify_and_repair_cover_older_versions_and_records(gateway, store):
     del gateway.stores["rocks"]  # two stores cannot vote, so the checksum must decide
     put_locked_version(gateway.start())
-    [record] = (gateway.home / store / ".godwit/system/versioning").iterdir()
-    good = {path: path.read_bytes() for path in (record, older_version(gateway, store))}
-    for path in good:
+    # The log has the records, which therefore have no files.
+    records = [] if IS_ON_LOG else list((gateway.home / store / ".godwit/system/versioning").iterdir())
+    good = {path: path.read_bytes() for path in records}
+    for path in *records, older_version(gateway, store):
         corrupt(path)
     report = gateway.daemon.cli("jobs", "verify", "--level", "content", expect=1).stdout
-    assert "different .godwit/versions/k/~" in report
-    assert "different .godwit/system/versioning/" in report
+    for name in ["k"] if IS_ON_LOG else [".godwit/versions/k/~", ".godwit/system/versioning/"]:
+        assert f"different {name}" in report
     assert "--group g --level content" in gateway.daemon.cli("status", expect=1).stdout
     gateway.daemon.cli("jobs", "repair", "--level", "content")
     assert {path: path.read_bytes() for path in good} == good
+    assert older_version(gateway, store).read_bytes() == b"monday"
 
 
 def test_repair_never_deletes_a_version_that_the_primary_has_lost(gateway):
@@ -72,7 +75,8 @@ def test_a_get_of_a_damaged_object_succeeds_and_starts_its_repair(gateway, kind)
     else:
         gateway.put("k", body)
     assert gateway.get("k") == body
-    corrupt(gateway.home / "dir/k")
+    gateway.daemon.wait_settled()
+    corrupt(installed(gateway.home / "dir/k", body))
     assert gateway.get("k") == body
     eventually(lambda: scrub_of(gateway.daemon, "dir").get("repaired") == 1)
     assert gateway.get("k") == body
@@ -87,7 +91,7 @@ def test_a_damaged_object_can_be_replaced_although_its_version_cannot_be_kept(ga
     gateway.start(group=SYNC + 'keep_versions = "30d"\n')
     gateway.put("k", b"compressible " * 1000)
     for store in gateway.stores:
-        corrupt(gateway.home / store / "k")
+        corrupt(installed(gateway.home / store / "k"))
     gateway.put("k", b"new")
     assert gateway.get("k") == b"new"
 

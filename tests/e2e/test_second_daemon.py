@@ -3,6 +3,7 @@ import itertools
 
 import pytest
 
+from support.cores import old_core_only
 from support.daemon import GROUP
 from support.wait import eventually
 
@@ -29,6 +30,7 @@ def assert_refuses_to_start(daemon, message):
 
 
 @pytest.mark.slow
+@old_core_only("a new process fences the log, and displaces the previous one without a wait")
 def test_only_one_daemon_serves_a_group(make_daemon):
     first, second = (configure(make_daemon(name), NEVER_TAKE_OVER) for name in ("first", "second"))
     start_and_claim_stores(first).put("k", b"1")
@@ -43,6 +45,7 @@ def test_only_one_daemon_serves_a_group(make_daemon):
 
 
 @pytest.mark.quick
+@old_core_only("a new process fences the log, and displaces the previous one without a wait")
 def test_sigterm_ends_the_wait_for_the_previous_daemon(make_daemon):
     first, second = (configure(make_daemon(name), NEVER_TAKE_OVER) for name in ("first", "second"))
     start_and_claim_stores(first).kill()

@@ -8,6 +8,7 @@ import tomllib
 import pytest
 
 from support.commands import read_tree, run_tool, summary, unwrapped, write_file
+from support.cores import old_core_only
 from support.gateway import MIB, noise
 from support.recovery import fill, running_recovered
 from support.serving import client_for, listen_options, serving, wait_until_well
@@ -73,7 +74,8 @@ def test_a_store_spans_file_systems(gateway, mount_small_disk):
     parts = [noise(5 * MIB), b"end"]
     gateway.upload("disk/new/parts", parts)
     s3.copy_object(Bucket="bucket", Key="disk/new/k2", CopySource="bucket/disk/new/k")
-    assert read_tree(disk / "new") == {"k": b"replaced", "k2": b"replaced", "parts": b"".join(parts)}
+    files = {"k": b"replaced", "k2": b"replaced", "parts": b"".join(parts)}
+    eventually(lambda: read_tree(disk / "new") == files, ignoring=(FileNotFoundError,))
     assert gateway.head("disk/new/k")["ContentType"] == "text/plain"
     assert s3.list_objects_v2(Bucket="bucket")["KeyCount"] == 3
     gateway.daemon.verify("--level", "content")
@@ -104,6 +106,7 @@ def test_a_copied_store_keeps_its_protections(godwit, lost):
         assert s3.get_object(Bucket="books", Key="large")["Body"].read() == LARGE
 
 
+@old_core_only("the log has all metadata, so no copy of a store loses any")
 def test_a_copied_store_without_its_metadata_is_not_served(godwit):
     access, _ = copy_with_cp(godwit)
     for folder in ("state/main", "b", "a/.godwit/attributes"):

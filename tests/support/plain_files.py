@@ -1,0 +1,23 @@
+"""Waits for the files of a directory store, which a daemon may write after its response."""
+from support.cores import IS_ON_LOG
+from support.daemon import paths_below
+from support.wait import eventually
+
+
+def installed(path, body=None):
+    """Returns `path` once that file exists, and has `body` if given."""
+    eventually(lambda: path.exists() if body is None else path.read_bytes() == body, ignoring=(FileNotFoundError,))
+    return path
+
+
+def older_versions(store):
+    """Returns the files of the versions that are not current."""
+    if IS_ON_LOG and (store / ".godwit/log").exists():
+        return [path for path in paths_below(store / ".godwit/bodies") if path.is_file()]
+    return [path for path in paths_below(store / ".godwit") if "versions" in path.parts and path.name[0] == "~"]
+
+
+def only_older_version(store):
+    """Returns the file of the store's one older version, once the temporary copies are gone."""
+    [path] = eventually(lambda: len(paths := older_versions(store)) == 1 and paths)
+    return path
