@@ -108,6 +108,9 @@ void MeshSet::connect(Peer& source) {
 
 void MeshSet::set_remote(const std::vector<log::NodeAddress>& addresses) {
   const auto name_in = [](const log::NodeAddress& address) { return address.store.replica.store; };
+  const auto log_change = [this, is_start = remote_.empty()](const char* text, const Peer& store) {
+    if (!is_start) failures_.sink().write(LogLevel::info, text, {{"store", store.name()}});
+  };
   for (auto next = remote_.begin(); next != remote_.end();) {
     const auto store = next++;
     if (std::ranges::count(addresses, store->name(), name_in) > 0) continue;
@@ -119,6 +122,7 @@ void MeshSet::set_remote(const std::vector<log::NodeAddress>& addresses) {
     }
     former_remote_.splice(former_remote_.end(), remote_, store);
     store->disconnect();
+    log_change("a store has left the group", *store);
   }
   for (const log::NodeAddress& address : addresses) {
     if (std::ranges::count(remote_, name_in(address), &Peer::name) > 0) continue;
@@ -126,6 +130,7 @@ void MeshSet::set_remote(const std::vector<log::NodeAddress>& addresses) {
                                               std::bind_front(&MeshSet::update, this));
     connect(store);
     loops_.spawn(store.run(background_));
+    log_change("a store has joined the group", store);
   }
   update();
 }

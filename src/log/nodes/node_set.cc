@@ -61,7 +61,7 @@ Member& NodeSet::front() {
 Result<void> NodeSet::reconfigure(Cluster::Config config) {
   if (state().epoch > 0 && !has_name(config.stores, state().primary)) {
     return fail(Error(Code::precondition_failed,
-                      fmt::format("the config omits '{}', which is the primary", state().primary))
+                      fmt::format("'{}' is the primary, but the config omits it", state().primary))
                     .with_hint("switch over before you remove a primary"));
   }
   config_ = std::move(config);
