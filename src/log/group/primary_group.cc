@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include "base/described.h"
+#include "base/timestamp.h"
 #include "group/probe.h"
 #include "log/decide/attributes.h"
 #include "log/decide/decide.h"
@@ -76,6 +77,7 @@ PrimaryGroup::PrimaryGroup(World& world, GroupOptions options, FailureLog& failu
       failures_(failures),
       options_(std::move(options)),
       pace_(options_.detection),
+      monitor_(world, failures, events, options_.alerts.value_or(group::StatusLimits())),
       events_(events),
       background_(Context(world).with_cancel(stop_.token())),
       loops_(world.executor()) {}
@@ -86,7 +88,7 @@ Task<std::unique_ptr<PrimaryGroup>> PrimaryGroup::open(const Context& context,
                                                        const GroupOptions& options,
                                                        FailureLog& failures, Events& events) {
   std::unique_ptr<PrimaryGroup> group(new PrimaryGroup(context.world(), options, failures, events));
-  for (ReplicaSet::Setup& store : stores) group->prepare(store.options.replica);
+  for (ReplicaSet::Setup& store : stores) group->prepare(store.options);
   ReplicaSet& set = *(group->stores_ = make_set(stores));
   if (const Result<void> started = co_await set.start(context); !started) {
     const Context ended = context.with_timeout({});
@@ -106,13 +108,19 @@ Task<std::unique_ptr<PrimaryGroup>> PrimaryGroup::open(const Context& context,
                },
                [&own = *group] { return status_of(own.world_, *own.stores_); },
                [&own = *group] { return own.set_aside_; }});
+  if (options.alerts) {
+    group->loops_.spawn(group->monitor_.run(group->background_, set,
+                                            std::bind_front(&PrimaryGroup::status, group.get())));
+  }
   group->loops_.spawn(group->maintain());
   group->loops_.spawn(group->finish_imports());
   group->loops_.spawn(group->scrub_when_due());
   co_return group;
 }
 
-void PrimaryGroup::prepare(ReplicaOptions& store) {
+void PrimaryGroup::prepare(MemberOptions& member) {
+  if (options_.alerts) monitor_.attach(member);
+  ReplicaOptions& store = member.replica;
   store.keeps_versions = options_.keep_versions > Duration();
   store.installer.has_other_writers = options_.detection.others_write;
   store.on_delete = std::bind_front(&PrimaryGroup::judge_delete, this);
@@ -157,13 +165,13 @@ void PrimaryGroup::on_epoch() {
 void PrimaryGroup::on_move(const MoveReport& move) {
   if (move.kind == MoveKind::failover) {
     ++metrics_.failovers;
-    events_.emit({.type = EventType::failover_triggered, .target = move.from});
+    const std::string point = move.last_cut ? "; recovery point: " + timestamp(*move.last_cut) : "";
+    events_.emit({.type = EventType::failover_triggered,
+                  .target = move.from,
+                  .message = "to " + move.to + point});
   }
-  const std::string loss =
-      move.exact ? "" : "; writes that only the former primary has are set aside";
-  events_.emit({.type = EventType::primary_moved,
-                .target = move.to,
-                .message = fmt::format("from '{}' to '{}'{}", move.from, move.to, loss)});
+  events_.emit(
+      {.type = EventType::primary_moved, .target = move.to, .message = describe_move(move)});
 }
 
 /// Returns true if the store may have a newer object for `key` than the catalog, and that matters.
@@ -198,10 +206,15 @@ Task<Receipt> PrimaryGroup::apply(const Context& context, const std::string& key
       fresh = co_await replica().importer().wait_until_adopted(context);
     if (!fresh) co_return fail(std::move(fresh).error().with(Outcome::not_applied));
   }
+  const auto* const put = std::get_if<replica::Put>(&operation);
+  const bool is_watched =
+      put == nullptr || (put->body->is_whole && put->body->begun.size() <= kMiB);
   while (true) {
     GODWIT_CO_TRY(const std::shared_ptr<Leader> leader, co_await stores_->leader(context));
+    if (is_watched) monitor_.writes().begin();
     Result<Receipt> receipt =
         co_await write(context, *leader, key, operation, options, stream, amend);
+    if (is_watched) monitor_.writes().end(receipt);
     if (receipt && catalog::kind_of(key).is_user_data) {
       ++metrics_.writes_to_primary;
       metrics_.write_time.add(world_.mono_now() - begun);
@@ -247,6 +260,10 @@ Task<Receipt> PrimaryGroup::write(const Context& context, Leader& leader, const 
         {"repeat a put after a move", leader.primary().name()},
         co_await stream.restart(context, *leader.primary().replica(), std::move(bodies.back())));
   }
+  if (!index && index.error().code() == Code::timed_out && context.check() &&
+      index.error().outcome() != Outcome::not_applied)
+    events_.emit(
+        {.type = EventType::insufficient_acks, .key = key, .message = index.error().message()});
   if (!index && index.error().outcome() != Outcome::applied) co_return fail(index.error());
   if (Result<void> confirmed = co_await stores_->confirm(context, leader); !confirmed)
     co_return fail(std::move(confirmed).error().with(Outcome::unknown));
@@ -370,7 +387,9 @@ Task<group::ReadResult> PrimaryGroup::get(const Context& context, const std::str
       replica().installer().has_work_for(key) ||
       options.preference.value_or(options_.read_preference) != ReadPreference::primary;
   if (must_refresh(key, may_miss_change)) GODWIT_CO_CHECK(co_await refresh(context, key));
+  monitor_.reads().begin();
   auto object = co_await read(context, key, find, options);
+  monitor_.reads().end(object);
   const bool is_refused = !object && (object.error().code() == Code::not_found ||
                                       object.error().code() == Code::invalid_argument);
   if (is_refused && must_refresh(key, true)) {
@@ -457,6 +476,12 @@ Task<std::map<std::string, Omissions>> PrimaryGroup::omissions(const Context& co
       by_store[member->name()] = scanner->second.omissions();
   }
   co_return omissions_ = std::move(by_store);
+}
+
+ReplicationMetrics PrimaryGroup::metrics() const {
+  ReplicationMetrics metrics = metrics_;
+  add_target_metrics(status_of(world_, *stores_), *stores_, metrics);
+  return metrics;
 }
 
 asio::awaitable<std::vector<StoreProbe>> PrimaryGroup::probe(const Context& context) {

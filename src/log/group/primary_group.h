@@ -5,6 +5,7 @@
 #include "log/group/client_stream.h"
 #include "log/group/log_outbox.h"
 #include "log/group/log_view.h"
+#include "log/group/monitor.h"
 #include "log/group/read_routing.h"
 #include "log/group/scanner.h"
 
@@ -19,6 +20,8 @@ struct GroupOptions {
   bool waits_for_installs = false;
   Duration keep_versions{};
   Duration review_retention{};
+  /// Absent if the caller watches the status and emits its events.
+  std::optional<group::StatusLimits> alerts = {};
   /// See ReplicaSet::Observers.
   std::function<void(const format::Entry&)> on_entry = {};
   std::function<void()> on_epoch = {};
@@ -36,7 +39,7 @@ class PrimaryGroup final : public group::GroupInterface {
       const Context& context, std::vector<ReplicaSet::Setup> stores, const SetFactory& make_set,
       const GroupOptions& options, FailureLog& failures, Events& events);
   /// Sets the options of a store that follow from the group's.
-  void prepare(ReplicaOptions& store);
+  void prepare(MemberOptions& member);
 
   Task<Receipt> apply(const Context& context, const std::string& key, replica::Operation operation,
                       const WriteParams& options) override;
@@ -57,7 +60,7 @@ class PrimaryGroup final : public group::GroupInterface {
   group::LocalView& local_view() override { return *view_; }
   group::Outbox* outbox() override { return &*outbox_; }
   GroupStatus status() const override;
-  ReplicationMetrics metrics() const override { return metrics_; }
+  ReplicationMetrics metrics() const override;
   Events& events() override { return events_; }
   asio::awaitable<std::vector<StoreProbe>> probe(const Context& context) override;
   Task<void> close() override;
@@ -72,6 +75,7 @@ class PrimaryGroup final : public group::GroupInterface {
   [[nodiscard]] Scanner& scanner_of(const Member& member);
   /// Returns the names that have no copy, by store. Errors: the catalog's.
   [[nodiscard]] Task<std::map<std::string, Omissions>> omissions(const Context& context);
+  [[nodiscard]] Monitor& monitor() { return monitor_; }
   [[nodiscard]] const GroupOptions& options() const { return options_; }
 
  private:
@@ -111,6 +115,7 @@ class PrimaryGroup final : public group::GroupInterface {
   FailureLog& failures_;
   const GroupOptions options_;
   replica::ExternalChanges pace_;
+  Monitor monitor_;
   std::unique_ptr<ReplicaSet> stores_;
   std::optional<ReadRouter> router_;
   std::optional<LogView> view_;

@@ -12,20 +12,26 @@ void add_report(const Peer& store, const StoreReport& report, GroupStatus& group
 }
 
 TargetStatus status_of_target(const Peer& store, const StoreReport& report) {
-  TargetStatus status{.name = store.name(),
-                      .region = store.options().replica.region,
-                      .is_remote = store.is_remote(),
-                      .is_known = false,
-                      .health = report.health,
-                      .standing = Standing::behind,
-                      .is_full = report.is_full,
-                      .counts = {.attempts = report.copies, .bytes = report.bytes},
-                      .dead_letters = report.holes,
-                      .holes = report.holes,
-                      .in_doubt = report.doubts,
-                      .round_trip = store.latency(),
-                      .workers = store.options().workers,
-                      .reads_suspended = !store.serves_reads()};
+  TargetStatus status{
+      .name = store.name(),
+      .region = store.options().replica.region,
+      .is_remote = store.is_remote(),
+      .is_known = false,
+      .health = report.health,
+      .standing = Standing::behind,
+      .is_full = report.is_full,
+      .counts = {.replicated = report.replicated,
+                 .failed = report.failed,
+                 .attempts = report.replicated + report.failed + report.failed_copies,
+                 .bytes = report.bytes},
+      .counted_since = report.counted_since,
+      .dead_letters = report.holes,
+      .holes = report.holes,
+      .in_doubt = report.doubts,
+      .lag = report.install_lag,
+      .round_trip = store.latency(),
+      .workers = store.options().workers,
+      .reads_suspended = !store.serves_reads()};
   if (store.state().is_filling) {
     status.state = State::syncing;
     status.standing = Standing::joining;
@@ -33,6 +39,9 @@ TargetStatus status_of_target(const Peer& store, const StoreReport& report) {
                    .total_bytes = report.missing.bytes,
                    .is_total_known = false};
   }
+  if (const HybridTime applied = store.state().applied_time;
+      applied != HybridTime() && !status.sync)
+    status.last_cut = applied.wall();
   if (const format::Differences& last = report.last_comparison; last.has_found()) {
     status.last_comparison = {WallTime(Duration(last.found())),
                               last.is_repair() ? ComparedBy::repair : ComparedBy::verify,
@@ -61,10 +70,12 @@ void add_replication(const Replication& replication, GroupStatus& group) {
     if (target == group.targets.end()) continue;
     target->is_known = true;
     target->standing = known.standing;
-    target->lag = known.lag;
+    target->lag = std::max(known.lag, known.tasks > 0 ? target->lag : Duration());
     target->tasks = known.tasks;
     target->writes_at_risk = known.writes_at_risk;
-    target->caught_up = known.tasks == 0 && !target->sync;
+    target->caught_up = known.has_all && !target->sync;
+    // Such a target has every acknowledged write.
+    if (replication.copies_written && known.standing == Standing::in_sync) target->last_cut.reset();
   }
 }
 
@@ -99,6 +110,34 @@ GroupStatus status_of(World& world, ReplicaSet& stores) {
   }
   stores.add_roles(status);
   return status;
+}
+
+void add_target_metrics(const GroupStatus& status, ReplicaSet& stores, ReplicationMetrics& all) {
+  all.writes_degraded = status.writes_degraded;
+  for (const TargetStatus& target : status.targets) {
+    TargetMetrics& own = all.targets.emplace_back(target.name, target.lag);
+    const Result<Member*> member = stores.find(target.name);
+    if (!member) continue;  // Its own node reports the counts.
+    own.replicated = target.counts.replicated;
+    own.failed = target.counts.failed;
+    own.attempts = target.counts.attempts;
+    own.replication_time = (*member)->arrivals().times();
+    own.has_data = own.replicated + own.failed > 0;
+    if (own.has_data)
+      own.success_rate_percent =
+          100.0 * double(own.replicated) / double(own.replicated + own.failed);
+  }
+  // The totals include a former target, so that they do not fall when the primary moves.
+  DurationHistogram times;
+  for (const Member* const member : stores.members()) {
+    const StoreReport report = member->report();
+    all.writes_replicated += report.replicated;
+    all.writes_failed += report.failed;
+    all.bytes_replicated += report.bytes;
+    all.moving_time = std::max(all.moving_time, member->arrivals().moving_time());
+    times += member->arrivals().times();
+  }
+  all.average_replication_time = times.mean();
 }
 
 }  // namespace godwit::log

@@ -72,6 +72,11 @@ class Installer {
   /// Installs the scheduled keys until `context` is cancelled.
   [[nodiscard]] asio::awaitable<void> run(Context context);
 
+  /// Sets the function that learns of each pass that has ended without an error, and of its start.
+  void observe_passes(std::function<void(const std::string& key, MonoTime begun)> observer) {
+    pass_observer_ = std::move(observer);
+  }
+
   /// Reports a write of `key`, which outranks any object that appears before its install.
   void schedule(const std::string& key);
   /// Reports any other change of the bodies of `key`.
@@ -216,6 +221,7 @@ class Installer {
   std::map<std::string, MonoTime> doubts_;  ///< with the time of the last possible late request
   std::map<std::string, Refusal> refused_;
   Damage damage_;
+  std::function<void(const std::string&, MonoTime)> pass_observer_;
   std::map<std::string, Pin> pins_;  ///< by ID
   KeyLocks names_;  ///< held by a pass, an inspection, or a body that is staged under its name
   std::multiset<std::string> inspected_;

@@ -1,5 +1,6 @@
 #include "log/primary/feed.h"
 
+#include "log/decide/attributes.h"
 #include "world/for_each.h"
 
 namespace godwit::log {
@@ -85,6 +86,7 @@ void Feed::ship(const format::Entry& entry, std::span<StagedBody> bodies) {
   constexpr Bytes kOverhead = kKiB;
   const MonoTime now = world_.mono_now();
   last_index_ = entry.position().index();
+  pending_.add(entry, now);
   if (samples_.empty()) last_progress_ = now;
   if (samples_.empty() ||
       (now - samples_.back().time >= kSampleInterval && samples_.size() < kMaxSamples))
@@ -174,6 +176,7 @@ void Feed::update(std::uint64_t commit, bool is_awaited) {
     last_progress_ = world_.mono_now();
     while (samples_.size() > 1 && samples_[1].index <= complete_index_ + 1) samples_.pop_front();
     if (complete_index_ >= last_index_) samples_.clear();
+    pending_.drop_through(complete_index_);
     if (!sent_) changed_.notify_all();
   }
   if (phase_ <= Phase::joining) return;
@@ -203,6 +206,41 @@ std::uint64_t Feed::backlog() const {
 
 Duration Feed::lag() const {
   return samples_.empty() ? Duration() : world_.mono_now() - samples_.front().time;
+}
+
+std::uint64_t Feed::pending_writes() const {
+  std::uint64_t own = pending_.own_entries();
+  const EpochEnds& history = primary().journal().received();
+  // Each epoch begins with an entry of its own.
+  if (complete_index_ == 0 && !history.contains(state_.complete)) {
+    ++own;
+  } else if (complete_index_ == 0) {
+    for (const format::Position& end : history.messages())
+      own += from_message(end).epoch > state_.complete.epoch ? 1 : 0;
+  }
+  return backlog() - std::min(backlog(), own);
+}
+
+Duration Feed::write_lag() const {
+  const bool may_lack_earlier_writes =
+      complete_index_ < pending_.dropped() && (pending_writes() > 0 || !is_backlog_known());
+  return may_lack_earlier_writes ? lag() : pending_.age(world_.mono_now());
+}
+
+std::optional<std::vector<WriteAtRisk>> Feed::lacking_writes() const {
+  if (complete_index_ == 0 || complete_index_ < before_queue_.index) return std::nullopt;
+  std::vector<WriteAtRisk> writes;
+  for (const Queued& queued : queue_) {
+    const format::Entry& entry = queued.shipment.entry;
+    if (has(entry.position().index(), entry.bucket())) continue;
+    const auto row = std::ranges::find_if(entry.rows(), is_users_change);
+    if (row == entry.rows().end()) continue;
+    const auto object = std::ranges::find(entry.rows(), format::OBJECT, &format::Row::table);
+    const format::Row change = stamped(object == entry.rows().end() ? *row : *object, entry);
+    writes.push_back({change.key(), version_of(change, parts_.primary.options().replica.region),
+                      change.is_tombstone()});
+  }
+  return writes;
 }
 
 bool Feed::is_stuck_for(Duration time) const {
@@ -319,6 +357,7 @@ Task<void> Feed::follow(const Context& context) {
   }
   // The store may have been restored.
   complete_index_ = log.complete.epoch == epoch_ ? log.complete.index : 0;
+  pending_.drop_through(complete_index_);
   if (samples_.empty() && complete_index_ < last_index_)
     samples_.push_back({complete_index_ + 1, last_progress_ = world_.mono_now()});
   const Position end = log.received().end();

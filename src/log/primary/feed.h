@@ -1,6 +1,7 @@
 #pragma once
 
 #include "log/primary/member.h"
+#include "log/primary/pending_writes.h"
 #include "log/primary/window.h"
 
 // Keeps one target's log equal to the primary's, during one epoch. The other side is follower.h.
@@ -73,6 +74,11 @@ class Feed {
   [[nodiscard]] bool has(std::uint64_t index, const std::string& bucket) const;
   /// Returns the number of entries that the target lacks. Before a jump, this is a lower bound.
   [[nodiscard]] std::uint64_t backlog() const;
+  /// Like `backlog` and `lag`, but without godwit's own entries, as far as those are known.
+  [[nodiscard]] std::uint64_t pending_writes() const;
+  [[nodiscard]] Duration write_lag() const;
+  /// Returns the users' changes of objects that the target lacks, if the queue has all of them.
+  [[nodiscard]] std::optional<std::vector<WriteAtRisk>> lacking_writes() const;
   /// Returns false if the target has not reported its position, and cannot do so now.
   [[nodiscard]] bool is_backlog_known() const {
     return complete_index_ > 0 || state_.complete != Position() || target().is_available();
@@ -185,6 +191,7 @@ class Feed {
   std::uint64_t received_index_ = 0;
   std::uint64_t complete_index_ = 0;
   std::deque<Sample> samples_;  ///< of the entries that the target lacks
+  PendingWrites pending_{last_index_};
   MonoTime last_progress_;
   MonoTime distrusted_until_{};
   ConditionVariable changed_;

@@ -39,11 +39,17 @@ Task<LogState> Follower::describe(const Context& context) {
 }
 
 FollowerState Follower::state() const {
+  const Position complete = journal().complete();
+  const Position applied = journal().applied().end();
+  // A jump can lower the index.
+  const std::uint64_t unapplied =
+      complete == applied ? 0 : std::max(complete.index, applied.index + 1) - applied.index;
   return {.session = session_ ? last_session_ : SessionId(),
           .complete = journal().complete(),
           .ahead = journal().ahead(),
           .applied_time = {journal().applied().time()},
-          .uninstalled = journal().unapplied() + parts_.replica.installer().backlog(),
+          .uninstalled = std::min<std::uint64_t>(unapplied, journal().unapplied()) +
+                         parts_.replica.installer().backlog(),
           .fetched = fetched_,
           .missed_goals = missed_goals_,
           .is_filling = journal().notes().is_filling(),
@@ -52,8 +58,7 @@ FollowerState Follower::state() const {
 
 void Follower::add_counts(StoreReport& report) const {
   report.missing = missing_;
-  report.copies = copies_;
-  report.bytes = bytes_;
+  report.failed_copies = failed_fetches_;
 }
 
 bool Follower::is_current() const {
@@ -169,7 +174,6 @@ Task<void> Follower::stage(const Context& context, const Staging& body,
   const Destination to{body.key, body.metadata, body.id, body.is_current};
   GODWIT_CO_TRY(StagedBody staged, co_await parts_.replica.stage(context, to, bytes));
   GODWIT_CO_CHECK(check_epoch());
-  bytes_ += staged.body.size();
   held_.insert_or_assign(body.id, Held{body.ticket, std::move(staged)});
   drop_abandoned();  // The primary may have given up meanwhile.
   co_return Result<void>();
@@ -323,7 +327,8 @@ Task<void> Follower::fetch_round(const Context& context, std::span<const format:
     --running;
     fetching_.erase(id);
     changed_.notify_all();
-    copied ? void(++fetched_) : void(outcome = copied);
+    ++(copied ? fetched_ : failed_fetches_);
+    if (!copied) outcome = copied;
     if (!copied && gives_up(rows[i], copied.error())) journal().bodies().excuse(id);
     if (world_.mono_now() >= next_advance) {
       journal().advance();
@@ -339,7 +344,6 @@ Task<void> Follower::fetch_round(const Context& context, std::span<const format:
 }
 
 Task<void> Follower::fetch(const Context& context, const format::Row& row) {
-  ++copies_;
   const format::Body& body = row.body();
   // The primary's verdict counts, so that a store that never returns cannot block the commits.
   Result<GetResult> found = co_await parts_.others.open(context, body, std::nullopt);
@@ -359,7 +363,6 @@ Task<void> Follower::fetch(const Context& context, const format::Row& row) {
   const Metadata metadata = metadata_of(row.attributes());
   const Destination to{row.key(), metadata, body.id(), row.table() == format::OBJECT};
   GODWIT_CO_TRY(StagedBody staged, co_await parts_.replica.stage(context, to, bytes));
-  bytes_ += body.size();
   journal().add_body(std::move(staged));
   co_return Result<void>();
 }

@@ -111,8 +111,7 @@ class Follower final : public Target {
   Bytes fetched_ = 0;
   std::uint64_t missed_goals_ = 0;
   std::uint64_t failed_bodies_ = 0;
-  std::uint64_t copies_ = 0;
-  Bytes bytes_ = 0;
+  std::uint64_t failed_fetches_ = 0;
   catalog::Usage missing_;
   ConditionVariable changed_;
   TaskGroup tasks_;

@@ -562,9 +562,10 @@ Replication Leader::describe() const {
   }
   for (const Feed& feed : feeds_) {
     const std::string& name = feed.target().name();
-    const std::uint64_t tasks = feed.backlog() + feed.target().state().uninstalled;
-    Replication::Target& target =
-        status.targets.emplace_back(name, Standing::joining, feed.lag(), tasks);
+    const std::uint64_t uninstalled = feed.target().state().uninstalled;
+    Replication::Target& target = status.targets.emplace_back(
+        name, Standing::joining, feed.write_lag(), feed.pending_writes() + uninstalled);
+    target.has_all = feed.backlog() + uninstalled == 0;
     if (status.refusal && voters_.counts_on(feed) && !feed.is_promising())
       status.missing_target = name;
     if (feed.is_filling() || !feed.target().has_seat) continue;
@@ -574,11 +575,7 @@ Replication Leader::describe() const {
     const bool is_fit = is_in_sync && !roster_.awaits_name(name) && !feed.keeps_making_holes();
     target.standing = is_fit ? Standing::in_sync : Standing::behind;
     if (!feed.is_backlog_known()) continue;
-    const std::uint64_t first_entries =
-        feed.complete_index() == 0 ? 1 : 0;  // The epoch's own entry
-    target.writes_at_risk =
-        feed.holes() +
-        (holds_commits ? 0 : feed.backlog() - std::min(feed.backlog(), first_entries));
+    target.writes_at_risk = feed.holes() + (holds_commits ? 0 : feed.pending_writes());
   }
   return status;
 }

@@ -17,6 +17,7 @@ struct Replication {
     Duration lag{};
     std::uint64_t tasks = 0;
     std::optional<std::uint64_t> writes_at_risk = {};
+    bool has_all = false;  ///< has installed all entries, including godwit's own
   };
   std::vector<Target> targets = {};
   std::optional<Error> refusal = {};  ///< of a write, for lack of targets or after a loss

@@ -13,7 +13,25 @@ using namespace std::chrono_literals;
 
 constexpr Duration kFailoverPatience = 20s;
 constexpr Duration kActionPause = 500ms;
-const RowKey kStateKey{format::RECORD, ".godwit/system/state"};
+const RowKey kStateKey{format::RECORD, std::string(kStateRecord)};
+
+/// Sets the fields of `report` about the writes that `plan` loses. `leader` may be null.
+void describe_loss(const Succession& plan, const Leader* leader, const Peer& successor,
+                   MoveReport& report) {
+  report.exact = plan.is_proven;
+  report.at_risk.clear();
+  if (plan.is_proven) report.lacking = 0;
+  if (plan.is_proven || leader == nullptr) return;
+  if (const HybridTime applied = successor.state().applied_time; applied != HybridTime())
+    report.last_cut = applied.wall();
+  for (const Feed& feed : leader->feeds()) {
+    auto writes = &feed.target() == &successor ? feed.lacking_writes() : std::nullopt;
+    if (!writes || writes->empty()) continue;
+    report.at_risk = *std::move(writes);
+    report.lacking = report.at_risk.size();
+    report.exact = true;
+  }
+}
 
 }  // namespace
 
@@ -434,14 +452,15 @@ Task<MoveReport> LocalSet::fail_over(const Context& context, const MoveOptions& 
   const Position complete = std::ranges::find(stores, plan.successor, &Candidate::name)->complete;
   MoveReport report{leader ? lost.name : local_->name(), plan.wanted, moves_ + 2,
                     MoveKind::failover, options.automatic};
-  if (!plan.is_proven)
-    report.lacking = lost.commit.index - std::min(complete.index, lost.commit.index);
-  report.exact = plan.is_proven;
+  if (!options.dry_run) GODWIT_CO_CHECK(co_await ask_to_move(context, plan.successor, options));
+  report.lacking = lost.commit.index - std::min(complete.index, lost.commit.index);
+  describe_loss(plan, leader_.get(), *find(plan.successor).value(), report);
   if (options.dry_run) co_return report;
-  GODWIT_CO_CHECK(co_await ask_to_move(context, plan.successor, options));
+  const Succession expected = plan;
   GODWIT_CO_TRY(plan, co_await succeed(context, Reason::failover, planner, options));
   report.epoch = moves_ + 1;
-  report.exact = plan.is_proven;
+  if (plan.is_proven != expected.is_proven || plan.successor != expected.successor)
+    describe_loss(plan, nullptr, *local_, report);
   if (!wanted_.empty()) {
     const MoveOptions patient{.to = wanted_, .patience = options.patience};
     std::ignore = co_await switch_over(context, patient, Reason::renewal);

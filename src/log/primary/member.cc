@@ -188,10 +188,22 @@ Task<void> Member::open_replica(const Context& context) {
   follower_ = std::make_unique<Follower>(
       world_, Follower::Parts{*replica_, *this, *others_, resources_.failures, primary, on_change});
   replica_->journal().observe_progress(on_change);
+  arrivals_.clear();
+  observe_entries(nullptr);
+  Installer& installer = replica_->installer();
+  installer.observe_passes(std::bind_front(&Arrivals::end_pass, &arrivals_, std::cref(installer)));
   co_return Result<void>();
 }
 
+void Member::observe_entries(std::function<void(const format::Entry&)> observer) {
+  if (!observer) observer = std::bind_front(&Arrivals::add, &arrivals_);
+  replica_->journal().observe_entries(std::move(observer));
+}
+
 void Member::notify() {
+  if (replica_) arrivals_.check_new(replica_->installer());
+  if (std::exchange(reported_health_, health()) != health() && options_.on_health_change)
+    options_.on_health_change();
   if (follower_ && !is_available()) follower_->interrupt();
   group_.on_change(*this);
 }
@@ -234,6 +246,7 @@ StoreReport Member::report() const {
   constexpr std::size_t kMaxKeys = 100;
   StoreReport report{.health = health(), .scrub = {name()}};
   report.is_full = fault() != nullptr && fault()->code() == Code::no_space;
+  arrivals_.add_counts(report);
   if (!replica_) return report;
   const Installer& installer = replica_->installer();
   report.is_full |= installer.is_store_full();

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "log/primary/arrivals.h"
 #include "log/primary/follower.h"
 #include "log/primary/succession.h"
 
@@ -51,6 +52,11 @@ class Member final : public Peer {
   /// REQUIRES: the store is open.
   [[nodiscard]] Follower& follower() const { return *follower_; }
 
+  /// Passes each applied entry to `observer`, or to `arrivals` if that is null. REQUIRES: the store
+  /// has been opened.
+  void observe_entries(std::function<void(const format::Entry&)> observer);
+  [[nodiscard]] const Arrivals& arrivals() const { return arrivals_; }
+
   const MemberOptions& options() const override { return options_; }
   bool is_remote() const override { return false; }
   bool is_opening() const override { return (sequel_ || !is_open_) && last_check_.has_value(); }
@@ -96,6 +102,8 @@ class Member final : public Peer {
   const std::unique_ptr<OtherStores> others_;
   Replica::Resources resources_;
   MemberOptions options_;
+  Arrivals arrivals_{world_, options_};
+  Health reported_health_ = Health::unknown;
   /// Calls in flight may still use these closed replicas.
   std::vector<std::pair<std::unique_ptr<Replica>, std::unique_ptr<Follower>>> earlier_;
   std::unique_ptr<Replica> replica_;

@@ -93,7 +93,7 @@ struct FollowerState {
   Position complete;
   std::map<std::string, Position> ahead;  ///< see Journal
   HybridTime applied_time;
-  std::uint64_t uninstalled = 0;   ///< entries and keys
+  std::uint64_t uninstalled = 0;   ///< complete entries, and keys
   Bytes fetched = 0;               ///< grows while bodies arrive
   std::uint64_t missed_goals = 0;  ///< grows when a body of a goal is gone
   bool is_filling = false;
@@ -110,11 +110,15 @@ struct StoreReport {
   std::vector<std::string> refused_keys;          ///< the first hundred
   std::optional<BackgroundFailure> refused_name;  ///< one of the refusals that are no holes
   catalog::Usage missing;                         ///< during an initial sync
-  std::uint64_t copies = 0;                       ///< attempts to fetch a body
+  std::uint64_t failed_copies = 0;                ///< attempts to fetch a body
   Bytes bytes = 0;                                ///< of the bodies that have arrived
   ScrubStatus scrub;
   bool reads_locally = false;  ///< see TargetStatus
   format::Differences last_comparison = {};
+  std::uint64_t replicated = 0;  ///< see TargetCounts
+  std::uint64_t failed = 0;
+  WallTime counted_since{};
+  Duration install_lag{};  ///< how long the oldest applied write has waited for its install
 };
 
 /// The calls from a primary, or from a store that is about to be one, to a target.
@@ -160,6 +164,9 @@ struct MemberOptions {
   /// Is equal for *siblings*, the stores of one node, which count as one copy. Empty in a group of
   /// one node, and for a store that the config omits.
   std::string node = {};
+  /// Learns that this target has installed a write of `key`, or else why the write is a hole.
+  std::function<void(const std::string& key, const Error* hole)> on_arrival = {};
+  std::function<void()> on_health_change = {};
 };
 
 /// One store of a group, which may be unreachable. Errors and thread safety: as for Target.

@@ -321,7 +321,7 @@ Task<void> ReplicaSet::lead(const Context& context, Member& primary, format::Epo
   leader_ = std::move(leader);
   obstacle_.reset();
   update_targets();
-  replica().journal().observe_entries([this](const format::Entry& entry) {
+  primary.observe_entries([this](const format::Entry& entry) {
     if (observers_.on_entry) observers_.on_entry(entry);
   });
   if (observers_.on_epoch) observers_.on_epoch();
@@ -333,7 +333,7 @@ asio::awaitable<void> ReplicaSet::end_epoch() {
   if (!leader_) co_return;
   const std::shared_ptr<Leader> leader = std::exchange(leader_, nullptr);
   co_await leader->stop();
-  replica().journal().observe_entries([](const format::Entry&) {});
+  local_->observe_entries(nullptr);
   local_->set_check_interval(std::nullopt);
 }
 

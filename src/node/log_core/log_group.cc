@@ -128,6 +128,7 @@ Result<log::GroupOptions> options_of(const GroupConfig& config, const LogTuning&
   log::GroupOptions options = group_options_of(config);
   options.stores = {policy, config.failover, config.max_staleness};
   options.read_preference = config.read_preference;
+  options.alerts = limits_of(config, config.alerts);
   return options;
 }
 
@@ -206,7 +207,9 @@ class LogGroup final : public OpenGroup {
   Archive& archive() override { return *archive_; }
   Shutdown& shutdown() override { return *shutdown_; }
   FailureLog& failures() override { return failures_; }
-  void set_alerts(const AlertLimits&) override {}
+  void set_alerts(const AlertLimits& alerts) override {
+    group_->monitor().set_limits(limits_of(config_, alerts));
+  }
   /// The store always has everything.
   void expect_loss_of_data_dir() override {}
 

@@ -185,10 +185,6 @@ class MeshShutdown final : public Shutdown {
   mesh::MeshGroup& group_;
 };
 
-group::StatusLimits limits_of(const GroupConfig& config, const AlertLimits& alerts) {
-  return {alerts.lag.value_or(config.max_replication_lag), alerts.queue};
-}
-
 Result<mesh::MeshGroup::Options> mesh_options_of(const GroupConfig& config) {
   mesh::MeshGroup::Options options{
       .mesh = {.stores = {group_options_of(config), config.conflict_policy(),

@@ -51,7 +51,7 @@ class LogTargets final : public Targets {
     if (!stores_.find(target.name)) {
       GODWIT_CO_TRY(log::ReplicaSet::Setup store,
                     co_await opener_.open(context, target, LogGroupSetup::Occasion::addition));
-      group_.prepare(store.options.replica);
+      group_.prepare(store.options);
       if (nodes_ == nullptr) co_return co_await local_set().add(context, store);
       GODWIT_CO_CHECK(co_await node_set().add(context, store));
     }

@@ -12,6 +12,11 @@ namespace godwit::node {
 /// Returns the options that do not depend on the topology.
 [[nodiscard]] log::GroupOptions group_options_of(const GroupConfig& config);
 
+[[nodiscard]] inline group::StatusLimits limits_of(const GroupConfig& config,
+                                                   const AlertLimits& alerts) {
+  return {alerts.lag.value_or(config.max_replication_lag), alerts.queue};
+}
+
 /// Opens and owns the stores of this process and their catalogs.
 class LogStores {
  public:

@@ -200,6 +200,7 @@ class LogUpkeep final : public Upkeep {
       return own == targets.end() ? 0 : own->tasks;
     };
     const std::uint64_t backlog = tasks();
+    group_.events().emit({.type = EventType::sync_started, .target = result.target});
     const RepairOptions options{.level = VerifyLevel::listing, .progress = progress};
     const FindingSink no_sink;
     const Result<RepairReport> report = co_await repair(context, result.target, options, no_sink);
@@ -213,6 +214,10 @@ class LogUpkeep final : public Upkeep {
     }
     result.total = result.replicated + result.skipped + result.failed + result.pending;
     result.duration = context.world().mono_now() - begun;
+    group_.events().emit({.type = EventType::sync_completed,
+                          .target = result.target,
+                          .message = result.error ? result.error->to_string() : "",
+                          .failed = result.error.has_value()});
   }
 
   /// The times of a job are those at which a caller has first seen its progress.
