@@ -399,8 +399,17 @@ Task<GetResult> Replica::or_elsewhere(const Context& context, Result<GetResult> 
                                       const format::Row& row, const Location& body,
                                       std::optional<ByteRange> range) {
   const bool has_vanished = replica::is_not_found(own) && has_place(body);
+  const auto record = [&] {
+    resources_.failures.record({"read objects", resources_.store.identity().url}, own);
+  };
+  if (own && std::exchange(has_failed_read_, false)) record();
   if (own || has_vanished || resources_.others == nullptr) co_return own;
   Result<GetResult> other = co_await resources_.others->open(context, row.body(), range);
+  // The client notices nothing, so only the status can show this failure.
+  if (other && !replica::is_not_found(own) && !is_unmet_condition(own.error())) {
+    has_failed_read_ = true;
+    record();
+  }
   co_return other || replica::is_not_found(own) ? std::move(other) : std::move(own);
 }
 

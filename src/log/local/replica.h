@@ -169,7 +169,8 @@ class Replica {
   std::size_t uploads_ = 0;  ///< running calls of `stage`
   MonoTime next_probe_{};
   bool has_lost_log_ = false;
-  MonoTime strays_until_{};  ///< A scan that begins earlier can miss an object.
+  bool has_failed_read_ = false;  ///< Another store has had to serve the last read.
+  MonoTime strays_until_{};       ///< A scan that begins earlier can miss an object.
   MonoTime next_scan_{};
   Duration scan_pause_{};  ///< after the last failed scan
   CancelSource resignation_;

@@ -65,6 +65,12 @@ Result<void> NodeSet::reconfigure(Cluster::Config config) {
                     .with_hint("switch over before you remove a primary"));
   }
   config_ = std::move(config);
+  for (RemoteNode& other : others_) {
+    // The primary can have taken the seat before this node's reload.
+    if (other.has_seat || has_name(config_.stores, other.name())) continue;
+    other.is_leaving = true;
+    log_seat(failures_, other, /*has_seat=*/false);
+  }
   update_nodes();
   return {};
 }

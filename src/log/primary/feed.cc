@@ -173,7 +173,7 @@ void Feed::update(std::uint64_t commit, bool is_awaited) {
     last_progress_ = world_.mono_now();
   if (state_.complete.epoch == epoch_ && state_.complete.index > complete_index_) {
     complete_index_ = state_.complete.index;
-    last_progress_ = world_.mono_now();
+    completed_at_ = last_progress_ = world_.mono_now();
     while (samples_.size() > 1 && samples_[1].index <= complete_index_ + 1) samples_.pop_front();
     if (complete_index_ >= last_index_) samples_.clear();
     pending_.drop_through(complete_index_);

@@ -66,6 +66,8 @@ class Feed {
   [[nodiscard]] bool is_filling() const { return state_.is_filling; }
   /// Returns the index up to which the target is complete, or 0 before the epoch's first entry.
   [[nodiscard]] std::uint64_t complete_index() const { return complete_index_; }
+  /// Returns when `complete_index` has last advanced.
+  [[nodiscard]] MonoTime completed_at() const { return completed_at_; }
   /// Returns the last entry whose arrival the target has confirmed.
   [[nodiscard]] std::uint64_t received_index() const {
     return std::max(received_index_, complete_index_);
@@ -193,6 +195,7 @@ class Feed {
   std::deque<Sample> samples_;  ///< of the entries that the target lacks
   PendingWrites pending_{last_index_};
   MonoTime last_progress_;
+  MonoTime completed_at_{};
   MonoTime distrusted_until_{};
   ConditionVariable changed_;
 };

@@ -58,6 +58,7 @@ FollowerState Follower::state() const {
 
 void Follower::add_counts(StoreReport& report) const {
   report.missing = missing_;
+  report.is_full |= is_full_;
   report.failed_copies = failed_fetches_;
 }
 
@@ -298,6 +299,7 @@ asio::awaitable<void> Follower::fetch_stream(Context context, std::string stream
   }
   running_.erase(stream);
   if (!running_.empty()) co_return;
+  is_full_ = false;
   parts_.failures.record({"copy objects", parts_.self.name()}, Result<void>());
   if (context.check()) failed_copies_.clear();
 }
@@ -329,6 +331,7 @@ Task<void> Follower::fetch_round(const Context& context, std::span<const format:
     changed_.notify_all();
     ++(copied ? fetched_ : failed_fetches_);
     if (!copied) outcome = copied;
+    if (copied || copied.error().code() == Code::no_space) is_full_ = !copied;
     if (!copied && gives_up(rows[i], copied.error())) journal().bodies().excuse(id);
     if (world_.mono_now() >= next_advance) {
       journal().advance();

@@ -112,6 +112,7 @@ class Follower final : public Target {
   std::uint64_t missed_goals_ = 0;
   std::uint64_t failed_bodies_ = 0;
   std::uint64_t failed_fetches_ = 0;
+  bool is_full_ = false;  ///< The last fetch has found no room for its body.
   catalog::Usage missing_;
   ConditionVariable changed_;
   TaskGroup tasks_;

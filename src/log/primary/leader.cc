@@ -4,6 +4,7 @@
 
 #include "log/decide/decide.h"
 #include "log/primary/tee.h"
+#include "world/trace.h"
 
 namespace godwit::log {
 namespace {
@@ -19,6 +20,34 @@ void weaken(format::Entry& entry, std::size_t targets, bool has_large_body) {
     row.set_is_weak(true);
     if (targets == 0 && has_large_body && row.table() == format::OBJECT && row.has_body())
       row.set_is_body_optional(true);
+  }
+}
+
+/// Completes the error of a committed write that too few targets have acknowledged.
+Error lack_of_copies(Error error) {
+  return std::move(error)
+      .with(Reason::insufficient_acks)
+      .with(Retry::never)
+      .with(Outcome::applied)
+      .with_hint("the write is kept and will be replicated when the other stores are reachable");
+}
+
+/// Adds the stages of a write that has waited for its commit since `begun`. The primary's log has
+/// last advanced at `appended`. `index` is absent after a failure.
+void trace_commit(Trace& trace, MonoTime begun, MonoTime now, const Peer& primary,
+                  MonoTime appended, const Need& need, std::optional<std::uint64_t> index) {
+  const auto add = [&trace](Stage stage, MonoTime from, MonoTime until) {
+    stage.duration = until - from;
+    trace.add(std::move(stage), from);
+  };
+  if (appended < begun) appended = index ? begun : now;
+  add({StageKind::store, primary.name(), "append"}, begun, appended);
+  add({StageKind::commit}, appended, now);
+  for (const Feed* const feed : need.feeds) {
+    const bool has_entry = index ? feed->complete_index() >= *index : feed->backlog() == 0;
+    if (need.count == 0 || (index && !has_entry)) continue;
+    add({StageKind::target, feed->target().name()}, begun,
+        has_entry ? std::max(feed->completed_at(), begun) : now);
   }
 }
 
@@ -147,6 +176,8 @@ void Leader::update() {
   for (Feed& feed : feeds_) {
     if (voters_.is_on_trial(feed)) feed.require_short_lag();
   }
+  if (const Position own = replica().journal().complete(); std::exchange(appended_, own) != own)
+    appended_at_ = world_.mono_now();
   const std::uint64_t before = progress_.commit;
   advance_commit();
   if (progress_.commit > before) {
@@ -361,7 +392,14 @@ Task<std::uint64_t> Leader::write(const Context& context, Decision decision,
   if (admitted && is_held_) admitted = co_await wait_until(context, [this] { return !is_held_; });
   if (!admitted) co_return fail(std::move(admitted).error().with(Outcome::not_applied));
   const std::shared_ptr<void> counted = count_write();
-  co_return co_await commit_write(context, std::move(decision), bodies, mode);
+  const MonoTime begun = world_.mono_now();
+  Result<std::uint64_t> index = co_await commit_write(context, std::move(decision), bodies, mode);
+  if (Trace* const trace = context.trace().get(); trace != nullptr && trace->is_collecting()) {
+    const MonoTime now = world_.mono_now();
+    trace_commit(*trace, begun, now, parts_.primary, is_alone() ? now : appended_at_,
+                 voters_.need_of(mode), index ? std::optional(*index) : std::nullopt);
+  }
+  co_return index;
 }
 
 /// Makes `hold_writes` wait until the result is destroyed.
@@ -428,7 +466,7 @@ Task<std::uint64_t> Leader::commit_write(const Context& context, Decision decisi
   if (is_stronger(mode, policy_.mode)) {
     if (auto copied = co_await wait_for_copies(context, voters_.need_of(mode), index, bucket);
         !copied)
-      co_return fail(std::move(copied).error().with(Outcome::applied));
+      co_return fail(lack_of_copies(std::move(copied).error()));
   }
   if (is_protection && policy_.mode == Mode::async) {
     if (auto safe = co_await protect(context, index, bucket); !safe)

@@ -145,6 +145,8 @@ class Leader {
   format::EpochRecord record_;  ///< in the last appended entry
   Position first_;              ///< of the epoch
   MonoTime started_{};
+  Position appended_;  ///< the primary's complete position
+  MonoTime appended_at_{};
   const MonoTime refuses_until_;
   mutable std::list<Feed> feeds_;
   std::list<Feed> former_feeds_;  ///< may still be in use by a write

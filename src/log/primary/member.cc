@@ -158,7 +158,8 @@ void Member::close_soon(Sequel sequel) {
 
 asio::awaitable<void> Member::close(const Context& context) {
   if (!is_open_) co_return;
-  const bool is_working = replica_->journal().fault() == nullptr && last_check_;
+  const bool is_working = replica_->journal().fault() == nullptr && last_check_ &&
+                          !replica_->run().is_hung(kRetryInterval);
   const Context limited = is_working ? context : context.with_timeout(kRetryInterval);
   co_await follower_->stop();
   // The next process continues from the log, so nothing is lost if the store fails now.
