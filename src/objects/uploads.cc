@@ -403,6 +403,11 @@ S3Task<CompletedUpload> Uploads::complete(const Bucket& bucket, const UploadId& 
   GODWIT_CO_TRY(auto repeated, co_await reveal_completed(bucket, receipt, record.attributes));
   if (repeated.receipt.etag != compose_etag(request.parts)) co_return no_upload();
   if (repeated.checksum.envelope.empty()) repeated.receipt.etag = record.etag;
+  // Without a primary, this store shows a completion that may lack its acknowledgements.
+  if (!bucket.has_primary) {
+    GODWIT_CO_CHECK(co_await table.write(replica::upload_record_key(upload.id),
+                                         replica::encode_upload(record)));
+  }
   co_return repeated;
 }
 

@@ -233,6 +233,16 @@ Result<std::string> bucket_of(const Rows& rows, const ClientWrite& write) {
 
 }  // namespace
 
+std::optional<std::string> completed_key(const std::string& key,
+                                         const replica::Operation& operation) {
+  const auto* const put = std::get_if<replica::Put>(&operation);
+  if (put == nullptr || !replica::is_upload_state(key) ||
+      key != replica::upload_record_key(replica::upload_id_in(key)))
+    return std::nullopt;
+  const auto upload = replica::decode_upload(put->body->begun);
+  return upload && !upload->etag.empty() ? std::optional(upload->key) : std::nullopt;
+}
+
 Result<void> check_condition(const WriteParams& options, const OptionalRow& current) {
   if (!options.expected) return {};
   const std::optional<Version>& wanted = options.expected->version;

@@ -53,4 +53,8 @@ using RowLookup = std::function<Result<OptionalRow>(const RowKey&)>;
 /// Returns the row of the system record `key`.
 [[nodiscard]] format::Row record_row(std::string key, std::string value);
 
+/// Returns the key of the uploaded object, if `operation` marks the upload `key` as completed.
+[[nodiscard]] std::optional<std::string> completed_key(const std::string& key,
+                                                       const replica::Operation& operation);
+
 }  // namespace godwit::log

@@ -106,13 +106,18 @@ Result<Page> read_history(const CatalogRows& rows, ListOptions range) {
 
 class RowListing final : public Listing {
  public:
-  RowListing(ReplicaSet& stores, ListOptions range, Freshness freshness)
-      : stores_(stores), range_(std::move(range)), freshness_(freshness) {}
+  RowListing(ReplicaSet& stores, ListOptions range, Freshness freshness, std::string from)
+      : stores_(stores), range_(std::move(range)), freshness_(freshness), from_(std::move(from)) {}
 
   Task<Page> next(const Context& context) override {
     GODWIT_CO_CHECK(context.check());
     if (freshness_ == Freshness::latest) GODWIT_CO_CHECK(co_await stores_.await_readable(context));
-    GODWIT_CO_CHECK(stores_.replica().check_readable());
+    const Result<Member*> source = from_.empty() ? &stores_.local() : stores_.find(from_);
+    if (!source) co_return fail(Code::invalid_argument, source.error().message());
+    if ((*source)->replica() == nullptr)
+      co_return fail(Code::unavailable, "store '" + from_ + "' is not open");
+    Replica& replica = *(*source)->replica();
+    GODWIT_CO_CHECK(replica.check_readable());
     // A folder without an object is no part of the log.
     if (range_.depth == Depth::directories || !catalog::kind_of(range_.prefix).is_addressable)
       co_return Page();
@@ -123,13 +128,13 @@ class RowListing final : public Listing {
     keys = keys.substr(0, keys.find('\0'));
     if (freshness_ == Freshness::latest) GODWIT_CO_CHECK(check_confirmed(stores_, keys));
     if (is_history || table == format::OBJECT)
-      GODWIT_CO_CHECK(co_await stores_.replica().importer().wait_until_adopted(context));
+      GODWIT_CO_CHECK(co_await replica.importer().wait_until_adopted(context));
     const auto query = [&](const CatalogRows& rows) {
       return is_history ? read_history(rows, range_)
                         : read_page(rows, table, range_, list_entry_of);
     };
     // A version must not move between the two tables of the history while those are read.
-    Catalog& catalog = stores_.replica().catalog();
+    Catalog& catalog = replica.catalog();
     auto reading =
         is_history ? catalog.read_atomically(context, query) : catalog.read(context, query);
     GODWIT_CO_TRY(Page page, co_await std::move(reading));
@@ -141,13 +146,14 @@ class RowListing final : public Listing {
   ReplicaSet& stores_;
   ListOptions range_;
   const Freshness freshness_;
+  const std::string from_;
 };
 
 }  // namespace
 
 std::unique_ptr<Listing> list_rows(ReplicaSet& stores, const ListOptions& range,
-                                   Freshness freshness) {
-  return std::make_unique<RowListing>(stores, range, freshness);
+                                   Freshness freshness, const std::string& from) {
+  return std::make_unique<RowListing>(stores, range, freshness, from);
 }
 
 format::Table table_of(std::string_view key) {

@@ -14,7 +14,8 @@ enum class Freshness : std::uint8_t {
 /// Lists objects, system records, parts or replica::kHistoryKeys from the catalog alone. Each page
 /// is consistent. `stores` must outlive the result. Errors of a page: the catalog's.
 [[nodiscard]] std::unique_ptr<Listing> list_rows(ReplicaSet& stores, const ListOptions& range,
-                                                 Freshness freshness = Freshness::latest);
+                                                 Freshness freshness = Freshness::latest,
+                                                 const std::string& from = {});
 
 /// Returns the table that has the addressable key `key`, or the keys with that prefix.
 [[nodiscard]] format::Table table_of(std::string_view key);

@@ -1,5 +1,7 @@
 #include "log/group/log_outbox.h"
 
+#include <fmt/core.h>
+
 #include "base/integer.h"
 #include "log/decide/decide.h"
 #include "world/for_each.h"
@@ -76,6 +78,7 @@ asio::awaitable<void> LogOutbox::serve(Context context, std::string destination,
   for (Duration pause = kMinSendPause; std::exchange(queue.has_news, false);) {
     const std::uint64_t before = queue.delivered;
     const Result<void> sent = co_await send_page(context, destination, send);
+    if (context.check()) report(destination, sent);
     // A subscriber that rejects one request in ten would hardly ever take a whole page.
     if (sent || queue.delivered > before) pause = kMinSendPause;
     if (sent) continue;
@@ -83,6 +86,22 @@ asio::awaitable<void> LogOutbox::serve(Context context, std::string destination,
     if (!co_await context.sleep(std::exchange(pause, std::min(2 * pause, kMaxSendPause)))) break;
   }
   queue.has_sender = false;
+}
+
+/// Makes the status show a destination that fails or falls far behind.
+void LogOutbox::report(const std::string& destination, Result<void> sent) const {
+  const group::Backlog& backlog = queues_.at(destination).backlog;
+  if (sent && backlog.waiting >= max_backlog_ / 10 && backlog.waiting > 0)
+    sent = fail(Code::throttled, "the destination is too slow");
+  // The status shows the outage of a primary anyway.
+  if (backlog.waiting == 0 || stores_.current_leader() == nullptr) sent = {};
+  if (!sent) {
+    const std::string message =
+        fmt::format("{} (waiting: {} of at most {}; dropped: {})", sent.error().message(),
+                    backlog.waiting, max_backlog_, backlog.dropped);
+    sent = fail(Error(sent.error().code(), message).caused_by(sent.error()));
+  }
+  failures_.record({fmt::format("deliver events to '{}'", destination), ""}, sent);
 }
 
 /// Sends the oldest notices, concurrently for different keys, and deletes the delivered notices.

@@ -30,6 +30,7 @@ class LogOutbox final : public group::Outbox {
     bool has_sender = false;
   };
 
+  void report(const std::string& destination, Result<void> sent) const;
   [[nodiscard]] Task<void> find_destinations(const Context& context);
   [[nodiscard]] asio::awaitable<void> serve(Context context, std::string destination, Send send);
   [[nodiscard]] Task<void> send_page(const Context& context, const std::string& destination,

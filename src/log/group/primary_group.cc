@@ -41,12 +41,7 @@ Result<void> check_write(const std::string& key, const WriteParams& options) {
 /// The entry of a completion has the list of the parts, and also marks the upload as completed.
 bool is_part_of_completion(const std::string& key, const replica::Operation& operation) {
   if (catalog::kind_of(key).has_draft) return replica::part_number_in(key) == 0;
-  const auto* const put = std::get_if<replica::Put>(&operation);
-  if (put == nullptr || !replica::is_upload_state(key) ||
-      key != replica::upload_record_key(replica::upload_id_in(key)))
-    return false;
-  const auto upload = replica::decode_upload(put->body->begun);
-  return upload && !upload->etag.empty();
+  return completed_key(key, operation).has_value();
 }
 
 /// Calls Leader::wait_until_installed, and continues after a failover that has kept the write.
@@ -411,9 +406,9 @@ Task<Head> PrimaryGroup::head(const Context& context, const std::string& key,
                  version_of(object.row, source->options().replica.region), source->name()};
 }
 
-std::unique_ptr<Listing> PrimaryGroup::list(const ListOptions& range,
-                                            const ReadOptions& /*options*/) {
-  return list_rows(*stores_, range);
+std::unique_ptr<Listing> PrimaryGroup::list(const ListOptions& range, const ReadOptions& options) {
+  if (options.from.empty()) return list_rows(*stores_, range);
+  return list_rows(*stores_, range, Freshness::applied, options.from);
 }
 
 GroupStatus PrimaryGroup::status() const {

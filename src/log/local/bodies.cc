@@ -100,8 +100,11 @@ class Bodies::PiecesBody final : public Body {
       if (skipped == piece.range.size) continue;
       const GetOptions wanted{
           .range = ByteRange{skipped, std::min(piece.range.size - skipped, rest_.size)}};
-      GODWIT_CO_TRY(GetResult part, co_await store_.get(context_, piece.key, wanted));
-      open_ = std::move(part.body);
+      Result<GetResult> part = co_await store_.get(context_, piece.key, wanted);
+      // The pieces are pinned, so only a fault can have removed one.
+      if (replica::is_not_found(part)) co_return fail(Code::corrupted, "a part is missing");
+      if (!part) co_return fail(std::move(part).error());
+      open_ = std::move(part->body);
     }
     co_return 0;
   }

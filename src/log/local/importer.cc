@@ -5,6 +5,7 @@
 #include "log/decide/decide.h"
 #include "log/decide/history.h"
 #include "store/objects.h"
+#include "transfer/attributes.h"
 #include "world/for_each.h"
 
 namespace godwit::log {
@@ -220,7 +221,10 @@ Task<ExternalChange> Importer::review(const Context& context, const Finding& fin
                           !options_.has_other_writers && finding.key <= cursor_ &&
                           is_body_id_of(body_id_of(*finding.object), options_.group, finding.key);
     const bool is_unadopted = !finding.row && finding.key > cursor_;
-    is_archived = (finding.is_uninstalled && !is_unadopted) || is_stray;
+    // Whoever can write the store must not be able to forge the content of an encrypted object.
+    const bool is_forged = finding.row && finding.row->attributes().user_metadata().contains(
+                                              transfer::kEnvelopeMetadata);
+    is_archived = (finding.is_uninstalled && !is_unadopted) || is_stray || is_forged;
   }
   bool is_outdated = false;
   GODWIT_CO_CHECK(co_await write(context, [&](Draft& draft) -> Result<void> {

@@ -60,6 +60,9 @@ class MeshGroup::Write {
         // After a failure, the sweep of uploads finds the other stores' copies of the parts.
         group_.failures_.report({"delete the parts of an upload", store->name()},
                                 co_await store->track_keys(context, parts_));
+        // The upload counts as completed even if too few stores have taken its object.
+        if (const auto object = log::completed_key(key_, operation_))
+          GODWIT_CO_CHECK(co_await set_.confirm(context, *store, *object));
         co_return co_await replicate(context, *store, *std::move(receipt));
       }
       const Error& error = receipt.error();

@@ -189,6 +189,7 @@ class NodeGroup::Pages final : public Listing {
 };
 
 std::unique_ptr<Listing> NodeGroup::list(const ListOptions& range, const ReadOptions& options) {
+  if (!options.from.empty()) return own_.list(range, options);
   // No folder is a part of the log, and no key sorts before itself.
   const bool is_empty = range.depth == Depth::directories;
   return std::make_unique<Pages>(

@@ -61,9 +61,6 @@ class NodeServer::Call {
   /// Errors: those of a call that has not begun.
   Task<void> answer(std::string_view name) {
     if (name == "request") co_return co_await serve_request();
-    GODWIT_CO_TRY(codec::Frame frame,
-                  co_await codec::Frame::read_from(body_, codec::kMaxFrameSize));
-    arguments_ = std::move(frame.payload);
     using Handler = Task<void> (*)(Call&);
     static const std::map<std::string_view, Handler> handlers{
         {"heartbeat", &serve<&Call::heartbeat>},
@@ -90,10 +87,15 @@ class NodeServer::Call {
     if (needs_follower && store_.replica() == nullptr)
       co_return fail(Error(Code::unavailable, "the store is not open").with(Outcome::not_applied));
     const auto handler = handlers.find(name);
-    if (handler != handlers.end()) co_return co_await handler->second(*this);
-    co_return fail(
-        Error(Code::unsupported, fmt::format("the node does not know the call '{}'", name))
-            .with_hint("upgrade that node"));
+    if (handler == handlers.end()) {
+      co_return fail(
+          Error(Code::unsupported, fmt::format("the node does not know the call '{}'", name))
+              .with_hint("upgrade that node"));
+    }
+    GODWIT_CO_TRY(codec::Frame frame,
+                  co_await codec::Frame::read_from(body_, codec::kMaxFrameSize));
+    arguments_ = std::move(frame.payload);
+    co_return co_await handler->second(*this);
   }
 
  private:

@@ -282,6 +282,13 @@ Task<StagedBody> Leader::stage(const Context& context, const std::string& key,
   Result<StagedBody> staged =
       co_await (is_alone ? replica().stage(working.context(), to, bytes)
                          : stage_at_once(working.context(), to, bytes, mode));
+  // An empty segment shows whether the store is down, so that a retry waits for the failover.
+  if (!staged && staged.error().code() == Code::unavailable && !feeds_.empty() &&
+      !staged.error().where().store.empty()) {
+    const Context brief = working.context().with_timeout(kSuspicion);
+    if (const Result<Place> probe = replica().journal().note({}))
+      std::ignore = co_await replica().run().wait(brief, *probe);  // `fault` has the error.
+  }
   co_return !staged && stop_.token().cancelled() ? fail(primary_has_moved()) : std::move(staged);
 }
 

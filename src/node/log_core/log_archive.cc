@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/checksum.h"
+#include "base/suggest.h"
 #include "log/decide/attributes.h"
 #include "log/group/versions.h"
 #include "objects/encryption.h"
@@ -84,7 +85,7 @@ class LogArchive final : public Archive {
 
   Task<ReviewPage> review(const Context& context, const ReviewQuery& query) override {
     const std::string& store = group_.stores().local().name();
-    if (!query.store.empty()) GODWIT_CO_CHECK(group_.stores().find(query.store));
+    if (!query.store.empty()) GODWIT_CO_CHECK(check_served(query.store));
     const log::RowKey first{log::format::REVIEW, ""};
     GODWIT_CO_TRY(auto rows,
                   co_await group_.replica().catalog().scan(context, query.prefix, first, SIZE_MAX));
@@ -213,6 +214,7 @@ class LogArchive final : public Archive {
       }
       plan(history);
     }
+    GODWIT_CO_CHECK(co_await drop_needless(context, report.steps));
     if (!options.dry_run) co_await execute(context, report, {}, find);
     co_return report;
   }
@@ -260,6 +262,33 @@ class LogArchive final : public Archive {
   Task<bool> has_later_write(const Context& context, const log::format::Row& item) {
     return group_.replica().catalog().read(
         context, [&item](const log::Rows& rows) { return is_superseded(rows, item); });
+  }
+
+  Result<void> check_served(const std::string& store) const {
+    const Result<log::Member*> found = group_.stores().find(store);
+    if (found) return {};
+    log::Names names;
+    for (const log::Member* const member : group_.stores().members())
+      names.push_back(member->name());
+    return fail(Error(found.error()).with_hint(suggest(store, names)));
+  }
+
+  /// Removes the steps whose version equals the current one, as after an earlier restore.
+  Task<void> drop_needless(const Context& context, std::vector<RestoreStep>& steps) {
+    const ReadOptions latest;
+    for (RestoreStep& step : std::exchange(steps, {})) {
+      const Result<Head> current = co_await group_.head(context, step.key, latest);
+      if (current && step.version) {
+        const std::string older = replica::version_key(step.key, step.version->id);
+        const Result<Head> wanted = co_await group_.head(context, older, latest);
+        const ObjectInfo& info = current->info;
+        if (wanted && !info.etag.empty() && wanted->info.etag == info.etag &&
+            wanted->info.size == info.size && wanted->info.metadata == info.metadata)
+          continue;
+      }
+      steps.push_back(std::move(step));
+    }
+    co_return context.check();
   }
 
   /// Copies the current version of `key` back from another store.
