@@ -10,6 +10,7 @@ import pytest
 from support.clock import instant_between_writes
 from support.commands import read_tree, summary, write_file
 from support.daemon import GROUP, block_key, break_store
+from support.plain_files import installed
 from support.wait import eventually
 
 
@@ -19,12 +20,12 @@ def test_cp_transfers_a_file_through_a_group(daemon, godwit, tmp_path, size):
     content = os.urandom(size)
     (tmp_path / "file").write_bytes(content)
     godwit("cp", "--content-type", "text/x", "--metadata", "colour=red", "file", "g:in/")
-    assert (tmp_path / "a/in/file").read_bytes() == content
+    installed(tmp_path / "a/in/file", content)
     godwit("cp", "g:in/file", "back")
     assert (tmp_path / "back").read_bytes() == content
     with (tmp_path / "file").open("rb") as file:
         godwit("cp", "-", "g:piped", stdin=file)
-    assert (tmp_path / "a/piped").read_bytes() == content
+    installed(tmp_path / "a/piped", content)
     assert godwit("cp", "g:in/file", "-", text=False).stdout == content
     assert "no such object" in godwit("cp", "g:nothing", ".", expect=4).stderr
 
@@ -58,6 +59,7 @@ def test_a_store_error_names_the_store_the_key_and_the_request(daemon, godwit, t
     daemon.configure(failover=True).start()
     daemon.cli("failover", "--pause")
     daemon.put("k?mode=sync")
+    daemon.wait_settled()
     primary = daemon.status()["primary"]
     for store in "abc":
         break_store(tmp_path / store)
@@ -169,11 +171,11 @@ def test_restore_brings_back_a_key_by_version_or_by_time(daemon, tmp_path):
     assert re.search(r"10 B .*\(current\)\n.* 5 B ", cli("ls", "--versions", f"g:{key}").stdout)
     second, first = map(json.loads, cli("ls", "--versions", key, "--json").stdout.splitlines())
     assert f"would restore  {key}" in cli("restore", key, "--version", first["id"], "-n").stdout
-    assert stored.read_bytes() == b"the second"
+    installed(stored, b"the second")
     cli("restore", key, "--version", first["id"])
-    assert stored.read_bytes() == b"first"
+    installed(stored, b"first")
     cli("restore", f"g:{key}", "--at", second["written"])
-    assert stored.read_bytes() == b"the second"
+    installed(stored, b"the second")
     cli("restore", key, "--at", "30m ago", expect=4)
     assert "is not a valid time" in cli("restore", key, "--at", "noon", expect=2).stderr
     cli("ls", "--versions", "nothing", expect=1)
@@ -195,7 +197,7 @@ def test_restore_brings_back_a_prefix_in_every_store(daemon, godwit, tmp_path):
     assert re.search(
         r"\nwould restore 129 objects .*, would remove 1\nNothing was restored; add --yes to proceed.\n\Z",
         cli(*restore).stdout)
-    assert (tmp_path / "a" / keys[2]).read_text() == "damaged"
+    assert daemon.request("GET", f"{GROUP}/objects/{keys[2]}") == (200, b"damaged")
     done = cli(*restore, "--yes", "--json", "--progress")
     totals = json.loads(done.stdout.splitlines()[-1])
     assert totals.items() >= {"dry_run": False, "restored": 129, "removed": 1, "failed": 0}.items()

@@ -10,6 +10,7 @@ import botocore.auth
 import pytest
 
 from support import aws_chunked
+from support.daemon import GROUP
 from support.gateway import KEY, SECRET, client_of, raises_s3_error, with_ceph_as_target_too
 from support.wait import DEFAULT_TIMEOUT, eventually
 
@@ -197,4 +198,4 @@ def test_a_document_that_arrives_after_a_revocation_is_refused(gateway):
         daemon.cli("config", "reload")
         connection.send(document)
         assert connection.getresponse().status == 403
-    assert (gateway.home / "dir/k").exists()
+    assert gateway.daemon.request("GET", f"{GROUP}/objects/k") == (200, b"1")

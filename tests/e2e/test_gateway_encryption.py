@@ -8,8 +8,10 @@ import shutil
 import pytest
 import urllib3
 
+from support.cores import IS_ON_LOG, old_core_only
 from support.daemon import GROUP
 from support.gateway import MIB, b64, etag_of, multipart_etag_of, noise, raises_s3_error
+from support.plain_files import installed
 from support.sharded import ShardedGroup
 from support.wait import eventually
 
@@ -114,7 +116,8 @@ def test_a_range_is_found_although_the_part_sizes_are_lost(gateway):
     gateway.daemon.stop()
     shutil.rmtree(gateway.daemon.data_dir)
     start(gateway)
-    assert len(gateway.get("k", PartNumber=1)) == 5 * MIB + 1 + len(TEXT)
+    # The log loses nothing with the data_dir.
+    assert len(gateway.get("k", PartNumber=1)) == 5 * MIB + 1 + (0 if IS_ON_LOG else len(TEXT))
     assert gateway.get("k", Range=f"bytes={5 * MIB + 2}-{5 * MIB + 5}") == TEXT[1:5]
 
 
@@ -139,6 +142,8 @@ def test_other_data_in_place_of_an_encrypted_object_is_damage(gateway):
     for name in names:
         gateway.put(name, TEXT, **SSE_S3)
     gateway.put("other", TEXT.upper(), **SSE_S3)
+    for name in (*names, "other"):
+        installed(folder / name)
     (folder / "replaced").unlink()
     (folder / "replaced").write_bytes(b"planted")
     (folder / "overwritten").write_bytes(b"planted")
@@ -153,11 +158,13 @@ def test_a_plain_file_in_place_of_the_only_copy_leaves_a_hole(gateway):
     gateway.start(node=f'cluster_secret = "file:{set_secrets(gateway, OLD)}"\n', group="")
     path = gateway.home / "dir/k"
     gateway.put("k", TEXT, **SSE_S3)
+    gateway.daemon.stop()  # The log also keeps a small object in its segment for a while.
+    gateway.daemon.start()
     os.utime(path, (1, 1))
     assert gateway.get("k") == TEXT
     path.unlink()
     path.write_bytes(b"planted")
-    with raises_s3_error(503, "ServiceUnavailable"):
+    with raises_s3_error(*((500, "InternalError") if IS_ON_LOG else (503, "ServiceUnavailable"))):
         gateway.get("k")
     gateway.put("k", b"again")
     assert gateway.get("k") == b"again"
@@ -167,7 +174,9 @@ def test_ciphertext_is_not_decrypted_under_another_key(gateway):
     start(gateway)
     for name, write, key in (("s3", SSE_S3, {}), ("c", SSE_C, SSE_C)):
         gateway.put(name, TEXT, **write)
-        shutil.copy2(gateway.home / "dir" / name, gateway.home / f"dir/public-{name}")
+        shutil.copy2(installed(gateway.home / "dir" / name), gateway.home / f"dir/public-{name}")
+        if IS_ON_LOG:  # There, only a scan finds another program's new object.
+            gateway.daemon.cli("jobs", "sync")
         with raises_s3_error(500, "InternalError"):
             gateway.get(f"public-{name}", **key)
 
@@ -196,7 +205,7 @@ def test_only_the_right_customer_key_reads_copies_or_continues_an_upload(gateway
     gateway.complete_upload(upload, {1: part["CopyPartResult"]["ETag"]})
     assert gateway.get("parts", **SSE_C) == b"salaries"
     s3.copy_object(**copy, **as_source(OTHER_KEY))
-    assert (gateway.home / "dir/k").read_bytes() == gateway.get("k") == TEXT
+    assert installed(gateway.home / "dir/k", TEXT).read_bytes() == gateway.get("k")
     with raises_s3_error(400, "InvalidRequest", "do not apply"):
         gateway.get("k", **SSE_C)
 
@@ -297,6 +306,7 @@ def test_a_target_region_encrypts_and_copies_between_shards(build, tmp_path):
                 assert node.s3().get_object(Bucket=bucket, Key="k")["Body"].read() == body
 
 
+@old_core_only("The log shows no record of an upload in the store.")
 def test_clients_cannot_take_over_the_upload_that_stages_a_put(gateway):
     gateway.start(node=f'cluster_secret = "{"5e" * 32}"\n')
     headers = {"x-amz-server-side-encryption": "AES256", "Content-Length": str(9 * MIB)}

@@ -3,6 +3,7 @@ import subprocess
 
 import pytest
 
+from support.cores import IS_ON_LOG
 from support.daemon import GROUP
 from support.gateway import KEY, MIB, SECRET, etag_of, noise, raises_s3_error
 from support.wait import eventually
@@ -84,8 +85,9 @@ def test_a_full_backlog_drops_events_and_blocks_no_write(gateway, hook, set_test
     hook.accepts = lambda record: True
     eventually(lambda: has_backlog(gateway, 0))
     gateway.put("k", b"x" * 13)
-    # The last waiting event describes the key's state at the delivery.
-    assert summary(hook.wait_for("k", 11), "size") == [("Put", n) for n in (*range(1, 10), 12, 13)]
+    # On the old core, the last waiting event describes the key's state at the delivery.
+    last = 10 if IS_ON_LOG else 12
+    assert summary(hook.wait_for("k", 11), "size") == [("Put", n) for n in (*range(1, 10), last, 13)]
 
 
 def test_rejected_events_delay_no_other_key_or_webhook(gateway, hook):

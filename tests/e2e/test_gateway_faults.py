@@ -5,9 +5,11 @@ import time
 
 import pytest
 
+from support.cores import IS_ON_LOG, old_core_only
 from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE, break_store, remove_store
 from support.fake_s3 import FakeS3, drop_response, refuse
 from support.gateway import MIB, etag_of, multipart_etag_of, noise, raises_s3_error, with_layouts
+from support.plain_files import installed
 from support.wait import eventually
 
 
@@ -35,13 +37,14 @@ def is_under_k(request):
 
 def test_a_store_error_is_not_mistaken_for_a_missing_object(gateway, primary):
     gateway.daemon.cli("targets", "pause", "dir")  # The target would serve the read.
-    gateway.put("k/1")
+    gateway.put("k/1", noise(MIB))  # The log would serve a small object from its segment.
     primary.rules.append(lambda request: is_under_k(request) and refuse(400, "Odd"))
     with raises_s3_error(503, "ServiceUnavailable"):
         gateway.get("k/1")
     assert gateway.s3.list_objects_v2(Bucket="bucket", Prefix="k/")["KeyCount"] == 1
 
 
+@old_core_only("A completion is one entry of the log, and makes no request to the store.")
 @pytest.mark.parametrize("delay", [0, 2.5], ids=["at_once", "after_the_status"])
 def test_a_completion_whose_response_is_lost_is_recognized_by_its_write_id(
         gateway, primary, tmp_path, delay):
@@ -63,6 +66,7 @@ def test_a_completion_whose_response_is_lost_is_recognized_by_its_write_id(
     gateway.assert_replicated("parts", b"".join(parts), multipart_etag_of(parts))
 
 
+@old_core_only("test_log.py counts the requests of the log.")
 @pytest.mark.quick
 def test_each_client_request_causes_one_store_request(gateway, primary):
     assert gateway.daemon.request("POST", f"{GROUP}/targets/dir/pause")[0] == 204
@@ -122,6 +126,6 @@ def test_without_enough_stores_writes_get_retry_after_and_reads_succeed(gateway,
         # The write is refused if a health check has already found the failure.
         is_refused = b"had no effect" in response.read()
     cause = "write refused" if is_refused else "1 of 2 stores have the write"
-    eventually(lambda: cause in gateway.daemon.log())
+    eventually(lambda: (" status=503 " if IS_ON_LOG else cause) in gateway.daemon.log())
     assert gateway.get("k") == b"old"
     eventually(lambda: response.getheader("x-amz-request-id") in gateway.daemon.log())

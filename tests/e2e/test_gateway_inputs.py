@@ -5,6 +5,7 @@ import urllib3
 from support.gateway import KEY_SECTION, client_of, raises_s3_error
 from support.ports import reserve_port
 from support.regions import Regions
+from support.wait import eventually
 
 OPTIONS = {"s3": 'new_buckets_in = "g"\n'}
 BILLING = [{"Key": "team", "Value": "billing"}]
@@ -160,7 +161,7 @@ def test_a_long_folder_key_leaves_no_directory_that_keeps_its_bucket(gateway):
         for key in ("x" * 200 + "/part", "x" * 200 + "/"):
             call(Bucket="table", Key=key)
     s3.delete_bucket(Bucket="table")
-    assert not (gateway.home / "dir/table").exists()
+    eventually(lambda: not (gateway.home / "dir/table").exists())
 
 
 def test_another_node_finds_a_new_empty_folder_of_the_primary(make_daemon):

@@ -6,7 +6,9 @@ import subprocess
 
 import pytest
 
+from support.cores import IS_ON_LOG
 from support.gateway import KEY, KEY_SECTION, SECRET, client_of, raises_s3_error
+from support.plain_files import installed
 from support.ports import reserve_port
 from support.regions import REGIONS, Regions
 from support.wait import DEFAULT_TIMEOUT, eventually
@@ -40,7 +42,7 @@ def test_changed_tags_move_no_data_and_stay_with_their_version(gateway):
     s3 = gateway.start().s3
     s3.put_bucket_versioning(Bucket="bucket", VersioningConfiguration={"Status": "Enabled"})
     first = gateway.put("k", Tagging="old=1")["VersionId"]
-    written = (gateway.home / "dir2/k").stat().st_ctime_ns
+    written = installed(gateway.home / "dir2/k").stat().st_ctime_ns
     s3.put_object_tagging(**K, Tagging=tag_set(a="1", b="<ü>"))
     assert (gateway.home / "dir2/k").stat().st_ctime_ns == written
     assert s3.get_object(**K)["TagCount"] == 2
@@ -77,7 +79,7 @@ def test_rules_expire_objects_and_uploads_and_leave_no_tag_records(gateway, topo
         gateway.create_upload(key)
     s3.put_object_tagging(**K, Tagging=tag_set(temporary="yes"))
     records = gateway.home / "dir2/.godwit/system/tags"
-    assert list(records.glob("*"))
+    assert IS_ON_LOG or list(records.glob("*"))
     set_rules(s3, {"Status": "Disabled", "Expiration": {"Days": 1}},
               {"Filter": {"Tag": {"Key": "temporary", "Value": "yes"}}, "Expiration": {"Days": 1}},
               {"Filter": {"Prefix": "logs/"}, "Expiration": {"Date": "2020-01-01"},

@@ -4,11 +4,13 @@ import contextlib
 import pytest
 from botocore.exceptions import ClientError
 
+from support.cores import IS_ON_LOG, old_core_only
 from support.daemon import GROUP, write_private
 from support.fake_s3 import CREDENTIALS, FakeS3, refuse
 from support.gateway import (MIB, b64, client_of, etag_of, multipart_etag_of, noise,
                              raises_s3_error, with_ceph_as_target_too, with_each_primary,
                              with_layouts)
+from support.plain_files import older_versions
 from support.wait import eventually
 
 # Key -> the part sizes, and the order in which the parts are sent.
@@ -78,6 +80,7 @@ def test_an_upload_survives_sigkill_and_completes_only_with_valid_parts(gateway)
     assert "Uploads" not in s3.list_multipart_uploads(Bucket="bucket")
 
 
+@old_core_only("The log assembles the parts at the install (decision 85, limits).")
 @pytest.mark.quick
 def test_a_directory_writes_parts_of_equal_size_once(gateway, tmp_path):
     upload = gateway.start().create_upload("k")
@@ -154,6 +157,8 @@ def test_an_encrypted_bucket_accepts_uploads(gateway, encryption):
 @with_ceph_as_target_too
 def test_staged_parts_are_encrypted_durable_and_removed_by_abort(gateway, encryption):
     def staged_files():
+        if IS_ON_LOG:
+            return older_versions(gateway.home / "dir")
         return [path for folder in ("parts", "system/parts")
                 for path in gateway.home.glob(f"dir/.godwit/{folder}/*")]
 
@@ -179,7 +184,8 @@ def test_staged_parts_are_encrypted_durable_and_removed_by_abort(gateway, encryp
             gateway.upload_part(invalid, 1, b"1")
     gateway.complete_upload(uploads["kept"], {7: etag_of(body)})
     gateway.assert_replicated("kept", body, multipart_etag_of([body]))
-    eventually(lambda: len(staged_files()) == 2)  # The data and the record of the forgotten part.
+    # The forgotten part remains. On the old core, its record is a second file.
+    eventually(lambda: len(staged_files()) == (1 if IS_ON_LOG else 2))
 
 
 @pytest.mark.slow
@@ -194,7 +200,7 @@ def test_repeating_a_completion_does_not_acknowledge_a_single_copy(gateway, topo
         gateway.s3 = client_of(gateway.endpoint)
         upload = gateway.create_upload("k")
         etags = {1: gateway.upload_part(upload, 1, b"x")}
-        other.rules.append(lambda request: request.key == "k" and refuse(500, "InternalError"))
+        other.rules.append(lambda request: (IS_ON_LOG or request.key == "k") and refuse(500, "InternalError"))
         for _ in range(2):
             with pytest.raises(ClientError):
                 gateway.complete_upload(upload, etags)

@@ -9,6 +9,7 @@ import pytest
 
 from support import aws_chunked
 from support.clock import instant_between_writes
+from support.cores import old_core_only
 from support.daemon import GROUP
 from support.gateway import (MIB, b64, etag_of, noise, raises_s3_error, with_ceph_as_target_too,
                              with_directory_or_ceph, with_each_primary)
@@ -228,6 +229,7 @@ def test_unsupported_operations_return_not_implemented(gateway):
     assert gateway.get("k") == b"unchanged"
 
 
+@old_core_only("On the log, a store keeps an object whose name it refuses.")
 def test_an_object_that_the_primary_rejects_fails_with_the_reason(gateway):
     gateway.stores["dir"] += "?escape_keys=no"
     gateway.start().put("a/b")
@@ -238,6 +240,7 @@ def test_an_object_that_the_primary_rejects_fails_with_the_reason(gateway):
             gateway.put(key)
 
 
+@old_core_only("On the log, a store keeps an object whose name it refuses.")
 def test_an_object_that_the_targets_reject_blocks_no_switchover_once_it_is_purged(gateway):
     for target in ("dir", "dir2"):
         gateway.stores[target] += "?escape_keys=no"

@@ -7,10 +7,12 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from botocore.exceptions import ClientError
 
+from support.cores import IS_ON_LOG, old_core_only
 from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE, break_store, remove_store
 from support.fake_s3 import CREDENTIALS, FakeS3, refuse
 from support.gateway import (KEY, KEY_SECTION, MIB, Gateway, client_of, etag_of,
                              multipart_etag_of, noise, raises_s3_error)
+from support.plain_files import older_versions
 from support.regions import REGIONS, Regions
 from support.wait import eventually
 
@@ -25,8 +27,15 @@ def send_parts(gateway, upload):
 
 def leftovers(home):
     """Returns the files of parts and drafts in all directory stores."""
+    if IS_ON_LOG:
+        return [path for store in home.glob("*/.godwit") for path in older_versions(store.parent)]
     return [path for folder in ("packs", "parts", "staged", "uploads", "system/parts")
             for path in home.glob(f"*/.godwit/{folder}/*")]
+
+
+def only_part(store):
+    [part] = older_versions(store) if IS_ON_LOG else store.glob(".godwit/parts/*")
+    return part
 
 
 @pytest.fixture
@@ -111,7 +120,8 @@ def test_a_completion_transfers_the_object_to_or_from_no_bucket(gateway, bucket,
     gateway.daemon.wait_settled()
     transfers = [each for each in bucket.requests if each.key == "k"
                  and each.method in ("GET", "PUT") and "x-amz-copy-source" not in each.headers]
-    assert transfers == []
+    # On the log, a target that lags skips the parts, and fetches the object instead.
+    assert [each.method for each in transfers] in ([], ["GET"] * (IS_ON_LOG and mode == "async"))
     gateway.assert_replicated("k", BODY, ETAG)
 
 
@@ -144,28 +154,32 @@ def test_a_completion_replaces_a_draft_that_gc_has_aborted(gateway, godwit):
 def test_parts_that_the_primary_has_lost_are_restored_for_the_retry(gateway):
     upload = gateway.start(group='mode = "sync"\n').create_upload("k")
     etags = send_parts(gateway, upload)
-    for folder in ("parts", "uploads"):
+    for folder in ("bodies",) if IS_ON_LOG else ("parts", "uploads"):
         shutil.rmtree(gateway.home / "dir/.godwit" / folder)
-    with pytest.raises(ClientError, match="ServiceUnavailable"):
-        gateway.complete_upload(upload, etags)
-    gateway.assert_replicated("k", BODY, gateway.complete_upload(upload, etags))
+    if not IS_ON_LOG:  # There, a completion reads no part.
+        with pytest.raises(ClientError, match="ServiceUnavailable"):
+            gateway.complete_upload(upload, etags)
+    etag = gateway.complete_upload(upload, etags)
+    assert gateway.get("k") == BODY
+    gateway.assert_replicated("k", BODY, etag)
 
 
 @pytest.mark.parametrize("store", ["dir", "dir2"], ids=["primary", "target"])
 def test_a_damaged_part_never_becomes_an_object(gateway, store):
     upload = gateway.start(group='mode = "sync"\n').create_upload("k")
     etags = {1: gateway.upload_part(upload, 1, b"data")}
-    [part] = gateway.home.glob(f"{store}/.godwit/parts/*")
+    part = only_part(gateway.home / store)
     before = part.stat()
     part.write_bytes(b"XXXX")
     os.utime(part, ns=(before.st_atime_ns, before.st_mtime_ns))
     gateway.crash_and_restart().daemon.wait_settled()  # Forgets the drafts.
-    if store == gateway.primary:
+    if store == gateway.primary and not IS_ON_LOG:  # There, a completion reads no part.
         with pytest.raises(ClientError, match="ServiceUnavailable"):
             gateway.complete_upload(upload, etags)
     gateway.assert_replicated("k", b"data", gateway.complete_upload(upload, etags))
 
 
+@old_core_only("The swarm checks that the log leaves no spare behind.")
 def test_the_leftovers_of_a_crashed_copy_expire_in_a_directory(gateway):
     gateway.start(s3='upload_expiry = "1s"\n')
     (gateway.home / "dir2/.godwit/uploads/0123456789abcdef").mkdir(parents=True)
@@ -192,9 +206,9 @@ def test_abort_and_expiry_free_all_stores_and_spare_other_uploads(gateway, bucke
 
 def test_clients_cannot_address_parts(gateway):
     gateway.upload_part(gateway.start().create_upload("k"), 1, b"secret")
-    [part] = gateway.home.glob("dir/.godwit/parts/*")
+    part = only_part(gateway.home / "dir")
     for method in ("GET", "PUT", "DELETE"):
-        key = f".godwit/parts/{part.name}"
+        key = str(part.relative_to(gateway.home / "dir"))
         assert gateway.send_signed(method, f"/bucket/{key}")[0] == 400
         assert gateway.daemon.request(method, f"{GROUP}/objects/{key}")[0] == 400
     assert "Contents" not in gateway.s3.list_objects_v2(Bucket="bucket", Prefix=".godwit/parts/")
@@ -242,8 +256,9 @@ def test_a_stalled_put_yields_its_key_and_its_retry_succeeds(nodes, node):
                 slow.send(body[-1:])
             return slow.getresponse().status
 
-    assert stall_and_overtake() == 503
-    assert gateway.get("k") == b"quick"
+    if not IS_ON_LOG:  # There, the puts of a key do not wait for each other.
+        assert stall_and_overtake() == 503
+        assert gateway.get("k") == b"quick"
     assert stall_and_overtake() == 200
     assert gateway.head("k")["ETag"] == etag_of(gateway.get("k")) == etag_of(body)
 

@@ -8,9 +8,11 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from support.cores import IS_ON_LOG, old_core_only
 from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE, break_store
 from support.gateway import (KEY, KEY_SECTION, MIB, SECRET, Gateway, b64, client_of, noise,
                              raises_s3_error, with_each_primary)
+from support.plain_files import installed, older_versions
 from support.regions import REGIONS, Regions
 from support.wait import DEFAULT_TIMEOUT, eventually
 
@@ -70,6 +72,16 @@ def test_versions_and_locks_of_a_hot_key_survive_a_failover(gateway):
         assert gateway.get("k", VersionId=version) == b"%d" % i
 
 
+def file_of(gateway, store, key, version, body):
+    """Returns the file of an older version."""
+    root = gateway.home / store
+    if not IS_ON_LOG:
+        return root / f".godwit/versions/{key}/~{version}"
+    gateway.daemon.wait_settled()
+    return eventually(lambda: [path for path in older_versions(root) if path.read_bytes() == body],
+                      ignoring=(FileNotFoundError,))[0]
+
+
 def test_a_locked_version_outlives_commands_direct_deletes_and_data_dir(gateway):
     s3, daemon = enable_lock(gateway.start()), gateway.daemon
     version = gateway.put("k", b"precious")["VersionId"]
@@ -77,10 +89,10 @@ def test_a_locked_version_outlives_commands_direct_deletes_and_data_dir(gateway)
     assert daemon.request("DELETE", f"{GROUP}/objects/k")[0] in (200, 204)
     daemon.put("k", b"new")
     for store in ("dir", "dir2"):
-        (gateway.home / store / f".godwit/versions/k/~{version}").unlink()
+        file_of(gateway, store, "k", version, b"precious").unlink()
     assert gateway.get("k", VersionId=version) == b"precious"
     daemon.cli("jobs", "repair", "dir2")
-    eventually((gateway.home / f"dir2/.godwit/versions/k/~{version}").exists)
+    installed(file_of(gateway, "dir2", "k", version, b"precious"))
     before = [(each["VersionId"], each["LastModified"]) for each in versions(gateway)]
     daemon.stop()
     shutil.rmtree(daemon.data_dir)
@@ -97,13 +109,18 @@ def test_locked_versions_outlive_direct_overwrites_while_data_dir_is_lost(gatewa
         s3.put_object_legal_hold(Bucket="bucket", Key=key, LegalHold={"Status": "ON"})
     older = gateway.put("other", b"older version", **COMPLIANCE)["VersionId"]
     gateway.put("other")
+    older_file = file_of(gateway, "dir", "other", older, b"older version")
     gateway.daemon.stop()
     shutil.rmtree(gateway.daemon.data_dir)
-    for name in ("k", "equal", f".godwit/versions/other/~{older}"):
-        (gateway.home / "dir" / name).unlink()
-        (gateway.home / "dir" / name).write_bytes(b"same")
+    for path in (gateway.home / "dir/k", gateway.home / "dir/equal", older_file):
+        path.unlink()
+        path.write_bytes(b"same")
     gateway.start()
-    eventually(lambda: sorted(each["Size"] for each in versions(gateway)) == [1, 4, 4, 4, 12, 13])
+    sizes = [1, 4, 4, 4, 12, 13]
+    if IS_ON_LOG:  # There, a start needs no scan, and equal bytes are no new version.
+        gateway.daemon.cli("jobs", "sync")
+        sizes.remove(4)
+    eventually(lambda: sorted(each["Size"] for each in versions(gateway)) == sizes)
     assert gateway.get("other", VersionId=older) == b"older version"
     gateway.s3.delete_object(**K, VersionId="null")
     assert gateway.get("k") == b"null version"
@@ -144,14 +161,18 @@ def test_only_the_bytes_decide_whether_a_touched_file_is_its_version(gateway, st
     s3.delete_object(**K)
     before = versions(gateway)
     gateway.daemon.wait_settled()
+    def older_files(root):
+        return older_versions(root) if IS_ON_LOG else list(root.glob(".godwit/versions/k/*"))
+
     for offset in (150_000, 150_016):  # the second edit must not fill the hole that the first left
         gateway.daemon.stop()
         for root in (gateway.home / name for name in names):
-            with (root / f".godwit/versions/k/~{edited}").open("r+b") as file:
+            [path] = [each for each in older_files(root) if 300_000 <= each.stat().st_size < MIB]
+            with path.open("r+b") as file:
                 file.seek(offset)
                 file.write(b"edited in place")
             if change == "touch":
-                for path in root.glob(".godwit/versions/k/*"):
+                for path in older_files(root):
                     os.utime(path, (offset, offset))
             else:
                 subprocess.run(["cp", "-r", root.rename(f"{root}-{offset}"), root], check=True)
@@ -168,10 +189,11 @@ def test_only_the_bytes_decide_whether_a_touched_file_is_its_version(gateway, st
 def test_a_forged_write_id_in_one_store_does_not_replace_a_locked_version(gateway):
     enable_lock(gateway.start())
     older, current = (gateway.put("k", b"precious", **COMPLIANCE)["VersionId"] for _ in range(2))
+    older_file = file_of(gateway, "dir", "k", older, b"precious")
     gateway.daemon.stop()
-    for name in ("k", f".godwit/versions/k/~{older}"):
-        path = gateway.home / "dir" / name
-        metadata = os.getxattr(path, "user.godwit").replace(b"00000001-", b"00000002-")  # epoch
+    for path in (gateway.home / "dir/k", older_file):
+        metadata = os.getxattr(path, "user.godwit") if os.listxattr(path) else b""
+        metadata = metadata.replace(b"00000001-", b"00000002-")  # epoch
         forged = re.sub(rb"(godwit-write.\w{8}-)\w{8}", rb"\g<1>12345678", metadata)
         path.unlink()
         path.write_bytes(b"forged")

@@ -64,6 +64,7 @@ def test_buckets_are_created_and_deleted_with_their_keys(group, old, new):
     group.put("implicit/large", bytes(17 << 20))
     for key in ("empty/", "logs/", "logs-old/", "logs-old/k"):
         delete(group, key)
+    group.wait_settled()
     assert contents(old) == contents(new) == {
         "explicit": {}, "implicit": {"large": bytes(17 << 20)}, "logs": EXISTING["logs"]}
     for key in ("implicit/", "logs/"):
@@ -74,7 +75,7 @@ def test_buckets_are_created_and_deleted_with_their_keys(group, old, new):
 def test_keys_without_a_bucket_stay_in_the_system_bucket(group, new):
     for key in ("top", "No_Bucket/k", "godwit-system/.godwit/group", "logs/.godwit/k", "logs/../k"):
         group.put(key, b"1")
-        assert group.request("GET", f"{GROUP}/objects/{key}?from=new") == (200, b"1")
+        assert group.wait_settled().request("GET", f"{GROUP}/objects/{key}?from=new") == (200, b"1")
     assert contents(new) == EXISTING
     assert_is_consistent(group)
 
