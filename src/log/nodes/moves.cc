@@ -341,7 +341,11 @@ Task<MoveReport> NodeSet::Moves::fail_over(const MoveOptions& options) {
   }
   const Policy& policy = set_.policy();
   Result<Succession> plan = plan_failover(policy, stores, lost, /*is_forced=*/false, options.to);
-  const bool is_forced = !plan && !options.automatic;
+  // A node without a coordinator can stop before it has learned of the epoch that it follows.
+  const bool is_unrecorded = std::ranges::any_of(stores, [this](const Candidate& store) {
+    return store.is_reached && store.received.epoch.number > from_.log_epoch;
+  });
+  const bool is_forced = (!plan || is_unrecorded) && !options.automatic;
   if (is_forced) plan = plan_failover(policy, stores, lost, is_forced, options.to);
   GODWIT_CO_CHECK(plan);
   // The primary may commit until the move, and may have dropped a target at its own coordinator.
