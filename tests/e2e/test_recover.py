@@ -159,7 +159,7 @@ def test_recover_checks_the_store_and_the_secret_before_it_writes(godwit, ports)
             (("plain", *SECRET), 4, "not a store of godwit"),
             (("absent", *SECRET), 4, "not a store of godwit"),
             ((f"rocksdb://{godwit.home}/plain", *SECRET), 4, "not a store of godwit"),
-            (("stripped", *SECRET), 4, "checkpoint" if IS_ON_LOG else "--xattrs"),
+            (("stripped", *SECRET), 4, "a part of its log" if IS_ON_LOG else "--xattrs"),
             (("a", *SECRET, "--data-dir", "state"), 4, "already holds")]:
         assert_error(godwit("recover", *arguments, expect=code), phrase)
     kept = summary(godwit, "recover", "a", *SECRET, "--dry-run")

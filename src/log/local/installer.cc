@@ -149,6 +149,8 @@ void Installer::suspect(const Location& body) {
 }
 
 void Installer::repair(const Location& body, Repair kind) {
+  // Two damaged copies would otherwise keep starting each other's repairs.
+  if (kind == Repair::automatic && damage_.remaining.contains(body.id())) return;
   suspect(body);
   if (kind == Repair::requested) work_.at(body.key()).requested.insert(body.id());
   damage_.remaining.insert(body.id());

@@ -30,7 +30,11 @@ Task<Tail> read_into(const Context& context, Store& store, RowLoader& loader) {
   if (!marker) co_return fail(Code::not_found, "the store has no log");
   LogObjects objects(store, marker->fencing);
   LogReader reader(objects, loader);
-  co_return co_await reader.read(context);
+  Result<Tail> tail = co_await reader.read(context);
+  if (tail || tail.error().code() != Code::not_found) co_return tail;
+  co_return fail(Error(Code::corrupted, "the store has lost a part of its log")
+                     .caused_by(tail.error())
+                     .with_hint("copy the whole store again, or use another store"));
 }
 
 }  // namespace

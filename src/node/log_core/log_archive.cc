@@ -56,6 +56,29 @@ Result<bool> is_superseded(const log::Rows& rows, const log::format::Row& item) 
   return false;
 }
 
+/// Keeps the restored write `restored` from superseding the later set-aside writes of its key.
+Result<void> continue_after(log::Draft& draft, const log::format::Row& restored) {
+  GODWIT_TRY(log::OptionalRow last, draft.rows.find({.key = restored.key()}));
+  const bool is_current = restored.has_body()
+                              ? last && last->attributes().etag() == restored.attributes().etag()
+                              : !last;
+  if (is_current && !last) {
+    GODWIT_TRY(last, draft.rows.find({log::format::DELETED, restored.key()}));
+  }
+  if (!is_current || !last) return {};
+  const std::string prefix = restored.key() + '\0';
+  for (std::string after = log::RowKey::of(restored).name();;) {
+    GODWIT_TRY(log::OptionalRow later, draft.rows.first(log::format::REVIEW, prefix, after));
+    if (!later) return {};
+    after = log::RowKey::of(*later).name();
+    if (!log::is_set_aside(*later) ||
+        log::from_message(later->diverged_at()) != log::from_message(restored.diverged_at()))
+      continue;
+    later->mutable_diverged_at()->set_time(last->time());
+    draft.put(*std::move(later));
+  }
+}
+
 /// Returns true if no store has the current version of the refused key.
 bool is_lost(const log::Installer::Refusal& refusal) {
   return refusal.error.code() == Code::corrupted && refusal.lacks_current;
@@ -178,12 +201,14 @@ class LogArchive final : public Archive {
       const log::RowFinder find_item = [&item](const log::Rows& rows) { return rows.find(item); };
       GODWIT_CO_TRY(const auto object, co_await group_.replica().get(context, find_item));
       WriteParams options{.metadata = object.content.info.metadata};
+      options.lock = log::lock_of(row->attributes());
       GODWIT_CO_TRY(options.expected, co_await claim_current(context, item.key, archives));
       GODWIT_CO_CHECK(co_await put(context, item.key, object.content, options, find));
     }
-    co_return co_await group_.replica().write(context, [&item](log::Draft& draft) -> Result<void> {
+    co_return co_await group_.replica().write(context, [&](log::Draft& draft) -> Result<void> {
       draft.erase(item);
-      return {};
+      const bool is_repeated = action != ReviewAction::drop && log::is_set_aside(*row);
+      return is_repeated ? continue_after(draft, *row) : Result<void>();
     });
   }
 
