@@ -154,7 +154,7 @@ void MeshSet::update() {
           has_read || !(puller.source().is_available() || puller.source().is_opening());
     }
     if (read == others) store.rules().knows_own_writes = true;
-    store.progress().may_vote |= read == others || voters >= witnesses;
+    if (read == others || voters >= witnesses) store.grant_vote();
     store.is_complete |= store.progress().may_vote || (has_read_reachable && read > 0);
   }
   for (Puller& puller : pullers_) puller.wake();

@@ -240,6 +240,8 @@ asio::awaitable<void> MeshStore::run(Context context) {
     error_ = advanced || is_loaded_ ? std::nullopt : std::optional(advanced.error());
     if (is_loaded_) parts_.failures.record({"record the replication", name()}, advanced);
     parts_.on_change();
+    if (advanced && is_loaded_ && fault() == nullptr && progress_.may_vote != saved_.may_vote)
+      continue;
     if (is_loaded_ || error_) std::ignore = co_await is_due_.wait(context, world_.mono_now() + 2s);
   }
 }
@@ -425,7 +427,7 @@ const Error* MeshStore::fault() const {
 
 Report MeshStore::report() const {
   Report report{.is_paused = is_paused(),
-                .may_vote = progress_.may_vote,
+                .may_vote = progress_.may_vote && saved_.may_vote,  // even after a crash
                 .is_complete = is_complete,
                 .backlogs = backlogs_,
                 .unfinished = unmerged,
@@ -458,6 +460,10 @@ void MeshStore::set_limits(const log::MemberOptions& options) {
 
 void MeshStore::check_soon() {
   if (group_) group_->stores().local().check_soon();
+}
+
+void MeshStore::grant_vote() {
+  if (!std::exchange(progress_.may_vote, true)) is_due_.notify_all();
 }
 
 // The store as a source.

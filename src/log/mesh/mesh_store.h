@@ -77,6 +77,8 @@ class MeshStore final : public Peer {
   /// Takes the priority and the limits of `options`.
   void set_limits(const log::MemberOptions& options);
   void check_soon();
+  /// Gives the store its vote, and has that recorded at once.
+  void grant_vote();
 
   /// The store has had all keys of the reachable stores. Its set keeps this field.
   bool is_complete = false;
