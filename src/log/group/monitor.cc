@@ -43,6 +43,21 @@ asio::awaitable<void> Monitor::run(Context context, ReplicaSet& stores,
   } while (co_await is_due_.wait(context, world_.mono_now() + until_next(world_, 1s)));
 }
 
+void Monitor::record_put(const Member& primary, const Result<Receipt>& result) {
+  constexpr Duration kOverloadMemory = 3s;
+  if (result) return refusal_.reset();
+  const Error& error = result.error();
+  if (error.code() == Code::throttled) overloaded_until_ = world_.mono_now() + kOverloadMemory;
+  if ((error.code() != Code::no_space && error.code() != Code::permission_denied) ||
+      error.where().store != primary.store().identity().url)
+    return;
+  refusal_ = {refusal_ ? refusal_->since : world_.wall_now(), primary.name(), error.to_string()};
+}
+
+void Monitor::add_refusal(GroupStatus& status) const {
+  if (refusal_ && refusal_->store == status.primary && !status.refusal) status.refusal = refusal_;
+}
+
 void Monitor::check_primary(const GroupStatus& status) {
   if (lost_primary_ != status.primary) lost_primary_.clear();
   const bool was_lost = !lost_primary_.empty();
@@ -73,6 +88,8 @@ Result<void> Monitor::check_speed(const GroupStatus& status) const {
   constexpr Duration kMaxWait = 4s;
   // These problems explain a stall, and the status reports them.
   if (status.primary_health == Health::unhealthy || status.refusal) return {};
+  if (world_.mono_now() < overloaded_until_)
+    return fail(Code::throttled, "the primary is overloaded, so some writes are refused");
   const bool may_await_target =
       status.copies_written > 1U && std::ranges::any_of(status.targets, [](const auto& target) {
         return target.standing == Standing::in_sync && target.lag > 1s;

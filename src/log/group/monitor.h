@@ -27,6 +27,10 @@ class Monitor {
   [[nodiscard]] group::StallWatch& reads() { return reads_; }
   /// Is not for streamed writes, whose speed depends on the client.
   [[nodiscard]] group::StallWatch& writes() { return writes_; }
+  /// Takes notice of the result of a client's put at `primary`.
+  void record_put(const Member& primary, const Result<Receipt>& result);
+  /// Adds the refusal of the last put, if the primary's store has caused it.
+  void add_refusal(GroupStatus& status) const;
 
  private:
   void check_primary(const GroupStatus& status);
@@ -40,6 +44,8 @@ class Monitor {
   group::StatusWatch targets_{events_};
   group::StallWatch reads_{world_};
   group::StallWatch writes_{world_};
+  MonoTime overloaded_until_{};
+  std::optional<Refusal> refusal_;
   std::string lost_primary_;  ///< empty while the primary works
   bool is_coordinator_failing_ = false;
   std::set<std::string> displaced_;

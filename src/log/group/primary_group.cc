@@ -210,6 +210,7 @@ Task<Receipt> PrimaryGroup::apply(const Context& context, const std::string& key
     Result<Receipt> receipt =
         co_await write(context, *leader, key, operation, options, stream, amend);
     if (is_watched) monitor_.writes().end(receipt);
+    if (put != nullptr) monitor_.record_put(leader->primary(), receipt);
     if (receipt && catalog::kind_of(key).is_user_data) {
       ++metrics_.writes_to_primary;
       metrics_.write_time.add(world_.mono_now() - begun);
@@ -413,6 +414,7 @@ std::unique_ptr<Listing> PrimaryGroup::list(const ListOptions& range, const Read
 
 GroupStatus PrimaryGroup::status() const {
   GroupStatus status = status_of(world_, *stores_);
+  monitor_.add_refusal(status);
   status.conflicts = conflicts_;
   for (const auto& [epoch, count] : set_aside_) status.set_aside += count;
   add_external_changes(status);

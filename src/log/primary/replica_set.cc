@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include "base/suggest.h"
 #include "log/decide/decide.h"
 
 namespace godwit::log {
@@ -100,7 +101,10 @@ std::vector<Member*> ReplicaSet::members() {
 Result<Member*> ReplicaSet::find(const std::string& name) {
   const auto found = std::ranges::find(members_, name, &Member::name);
   if (found != members_.end()) return &*found;
-  return fail(Code::not_found, fmt::format("this process serves no store '{}'", name));
+  Names names;
+  for (const Member& member : members_) names.push_back(member.name());
+  return fail(Error(Code::not_found, fmt::format("this process serves no store '{}'", name))
+                  .with_hint(suggest(name, names)));
 }
 
 Result<Member*> ReplicaSet::find_target(const std::string& name) {
