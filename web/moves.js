@@ -43,7 +43,8 @@ async function move(group, kind) {
   inform(`${report.to} is the primary now`, html`<${Risk} report=${report} differing=${differing}/>`);
 }
 
-function Risk({report: {to, sync, lacking, backfilled, exact, torn, last_cut: cut, at_risk: writes}, differing}) {
+function Risk({report: {to, sync, lacking, backfilled, exact, torn, last_cut: cut, at_risk: writes,
+                        write_pause_ms: pause}, differing}) {
   if (sync) return html`<${Notice}>${to} is ${sync.text}, and lacks at least ${plural(lacking, 'object')}.<//>`;
   return html`
     ${torn && html`<${Notice}>${to} is torn: it applied deletes ahead of earlier writes.<//>`}
@@ -58,6 +59,7 @@ function Risk({report: {to, sync, lacking, backfilled, exact, torn, last_cut: cu
           html`<li><${Key} name=${key}/>${removal && ' (delete)'}</li>`)}
         ${writes.length > kMaxListedKeys && html`<li>and ${writes.length - kMaxListedKeys} more</li>`}
       </ul>`}
+    ${pause && html`<p>The existing buckets refuse writes for up to ${plural(Math.ceil(pause / 1000), 'second')}.</p>`}
     ${!exact && html`<${Notice} tone="warn">The exact number of writes at risk is unknown.<//>`}
     ${exact && !torn && differing + writes.length === 0 && html`<${Notice} tone="good">Nothing is at risk.<//>`}`;
 }

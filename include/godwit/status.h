@@ -232,6 +232,8 @@ struct GroupStatus {
   std::uint64_t background_errors = 0;  ///< all failures of background work, even transient ones
   std::uint64_t handler_errors = 0;     ///< exceptions thrown by callbacks and event handlers
   std::uint64_t events_dropped = 0;     ///< events dropped because handlers were too slow
+  /// Present while the existing buckets refuse writes. See FailoverConfig::write_pause.
+  std::optional<WallTime> writes_paused_until = {};
 
   /// Returns the oldest `last_sync_time` of the targets, or nullopt if any target has none.
   [[nodiscard]] std::optional<WallTime> last_sync_time() const;

@@ -162,6 +162,10 @@ struct FailoverConfig {
   /// example to change DNS. Is repeated until it succeeds, even after a restart.
   std::string after_command = {};
   Duration command_timeout = std::chrono::seconds(30);  ///< a slower command is killed, and fails
+  /// How long the existing buckets refuse writes after a failover that may have lost some, so that
+  /// a running program fails instead of referring to lost objects. DivergedWrites::replay has no
+  /// such pause.
+  Duration write_pause = std::chrono::minutes(2);
 };
 
 /// How to treat external changes: writes and deletes that other programs make directly at a
@@ -297,6 +301,8 @@ struct MoveReport {
   /// See TargetStatus::last_cut. Absent for a switchover.
   std::optional<WallTime> last_cut = {};
   bool is_torn = false;  ///< a failover promotes a torn store; see TargetStatus::is_torn
+  /// The longest time for which writes are refused afterwards. See FailoverConfig::write_pause.
+  Duration write_pause{};
 };
 
 }  // namespace godwit

@@ -28,6 +28,7 @@ struct ServiceArguments {
   bool dry_run = false;
   bool pause = false;
   bool resume = false;
+  bool resume_writes = false;
   bool history = false;
   bool back = false;
 };
@@ -148,6 +149,13 @@ Task<int> set_failover(Session& session, ServiceClient& client, const std::strin
   co_return kDone;
 }
 
+Task<int> resume_writes(Session& session, ServiceClient& client, const std::string& group) {
+  const ServiceCall call{.method = "POST", .path = group_path(group, "/failover/resume-writes")};
+  GODWIT_CO_CHECK(co_await client.call(call));
+  print(session, "Writes are no longer paused.\n");
+  co_return kDone;
+}
+
 /// Runs a failover, switchover or failback: first as a dry run, then for real if --yes is given.
 Task<int> run_move(Session& session, const ServiceArguments& a) {
   GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
@@ -155,6 +163,7 @@ Task<int> run_move(Session& session, const ServiceArguments& a) {
   if (a.history) co_return co_await print_history(session, client, group);
   if (a.pause) co_return co_await set_failover(session, client, group, "pause");
   if (a.resume) co_return co_await set_failover(session, client, group, "resume");
+  if (a.resume_writes) co_return co_await resume_writes(session, client, group);
   ServiceCall call{.method = "POST",
                    .path = group_path(group, a.back ? "/failback" : "/" + a.action)};
   if (!a.target.empty()) call.body["to"] = a.target;
@@ -277,6 +286,10 @@ void add_moves(CLI::App& app, ChosenCommand& chosen) {
                            "list recent failovers, switchovers and outages, and what they lost");
       pause->excludes(resume)->excludes(history);
       resume->excludes(history);
+      command
+          .add_flag("--resume-writes", a->resume_writes,
+                    "end the pause of writes after a failover that may have lost some")
+          ->excludes(pause, resume, history);
     }
     command.add_option("--group", a->service.group, "group name (default: the only group)");
     command.add_option("--max-wait", a->timeout,

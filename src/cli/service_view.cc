@@ -246,6 +246,16 @@ std::string recovery_point_text(const ServiceJson& report) {
   return fmt::format("  Recovery point: {}.\n", text_of(report, "last_cut"));
 }
 
+/// Announces the refusal of writes that follows a failover. Returns "" if there is none.
+std::string write_pause_text(const ServiceJson& report) {
+  if (!report.contains("write_pause_ms")) return "";
+  const std::chrono::duration<double, std::milli> pause(number_of(report, "write_pause_ms"));
+  return fmt::format(
+      "  The existing buckets then refuse writes for up to {}, so that running programs notice\n"
+      "  the loss. `godwit failover --resume-writes` ends that pause.\n",
+      format_duration(std::chrono::round<Duration>(pause)));
+}
+
 /// Describes what a failover undoes if the writes cannot be listed.
 std::string unlisted_loss_text(const ServiceJson& report) {
   std::string text;
@@ -376,7 +386,7 @@ std::string move_view(const ServiceJson& report, const ServiceJson& group) {
     return text +
            fmt::format("  {} is {}. The sync must finish first.\n", to, sync_text_of(report));
   }
-  text += recovery_point_text(report);
+  text += recovery_point_text(report) + write_pause_text(report);
   const auto is_stale_successor = [&to](const ServiceJson& target) {
     return text_of(target, "name") == to && target.value("standing", "in_sync") != "in_sync";
   };

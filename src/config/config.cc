@@ -742,7 +742,7 @@ std::vector<std::string> ineffective_keys(const Config& config, const GroupConfi
        {"on_insufficient_acks", "diverged_writes", "read_preference", "enable_failover",
         "failover_check_timeout", "failover_detection_window", "failover_cooldown", "failback",
         "max_failovers_per_day", "max_failover_lag", "max_staleness", "before_failover_command",
-        "after_failover_command", "failover_command_timeout"}) {
+        "after_failover_command", "failover_command_timeout", "failover_write_pause"}) {
     if (config.settings.contains(path + key)) ineffective.emplace_back(key);
   }
   return ineffective;

@@ -331,6 +331,9 @@ void add_failover_keys(Keys<GroupDraft>& keys) {
   keys.push_back(
       key("max_failover_lag", GODWIT_FIELD(config.failover.max_lag),
           "an async target that lacks a longer period of writes is not promoted automatically"));
+  keys.push_back(key("failover_write_pause", GODWIT_FIELD(config.failover.write_pause),
+                     "how long the existing buckets refuse writes after a failover that may have "
+                     "lost some; `godwit failover --resume-writes` ends the pause"));
   keys.push_back(key("before_failover_command", GODWIT_FIELD(config.failover.before_command),
                      "a [shell command](failover-commands.md) that must succeed before any "
                      "failover or switchover"));

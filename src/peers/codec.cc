@@ -130,7 +130,7 @@ GODWIT_MAP(WriteAtRisk, WriteAtRisk, (key, version, removal));
 GODWIT_MAP_PART(MoveReport, MoveReport,
                 (from, to, epoch, kind, lacking, backfilled, at_risk, exact, sync, last_cut,
                  is_torn),
-                /*not sent:*/ (automatic));
+                /*not sent:*/ (automatic, write_pause));
 
 template <>
 struct Mapping<std::vector<ListEntry>> : ListMapping<wire::ListPage> {};

@@ -15,7 +15,7 @@ enum class TestHook : std::uint8_t {
   max_events,     ///< the maximum number of undelivered event notifications
   ample_space,    ///< the free space above which a disk is never reported as nearly full
   core,           ///< "log" runs each group with a primary on the log (decision 85)
-  loss_pause,     ///< how long a group on the log refuses writes after a loss
+  loss_pause,     ///< replaces `failover_write_pause` in every group
 };
 
 /// Returns the name of the hook's environment variable, or nullopt in a build without hooks.

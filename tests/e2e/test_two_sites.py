@@ -195,6 +195,7 @@ def test_without_a_witness_the_other_site_takes_over_on_command(sites):
     a.kill()
     eventually(lambda: "godwit failover" in cli(b, "status", expect=None))
     cli(b, "failover", "--yes")
+    cli(b, "failover", "--resume-writes")  # Without a witness, b cannot know that it has every write.
     write(b, "without-a")
     assert_serves(b, "first", "without-a")
 

@@ -153,6 +153,12 @@ Task<Reply> resume_failover(Call& call) {
   co_return Reply{.status = 204};
 }
 
+Task<Reply> resume_writes(Call& call) {
+  GODWIT_CO_CHECK(co_await Dispatcher(call).run<node::resume_writes>());
+  log_action(call);
+  co_return Reply{.status = 204};
+}
+
 /// Health check for load balancers, which read only the status code. Succeeds if any shard does.
 Task<Reply> store_role(Call& call) {
   const auto statuses =
@@ -226,6 +232,11 @@ std::vector<Route> primary_routes(const std::string& base) {
        .access = Access::operate,
        .handler = resume_failover,
        .summary = "Resumes automatic failover, if enabled in the config"},
+      {.method = "POST",
+       .path = base + "/failover/resume-writes",
+       .access = Access::operate,
+       .handler = resume_writes,
+       .summary = "Ends the pause of writes after a failover that may have lost some"},
       {.method = "GET",
        .path = "/primary/{group}/{target}",
        .access = Access::open,

@@ -522,7 +522,7 @@ class LibraryExchange final : public http::Exchange {
   /// These calls emit no updates, so each response is a single frame.
   static constexpr auto kOperatorCalls = std::to_array<std::string_view>(
       {"move_primary", "restore", "undelete", "purge", "resolve", "pause", "resume",
-       "pause_failover", "resume_failover", "set_workers", "set_alerts"});
+       "pause_failover", "resume_failover", "resume_writes", "set_workers", "set_alerts"});
 
   Task<void> receive_arguments() {
     const auto receive = [this](const MutableByteSpan& into) { return inner_.read(into); };

@@ -396,6 +396,11 @@ std::vector<Attention> group_problems(const GroupStatus& status, const GroupConf
   } else if (status.refusal) {
     problems.push_back(refused_writes(*status.refusal, status, config));
   }
+  if (status.writes_paused_until) {
+    add(Problem::writes_paused,
+        "a failover may have lost recent writes, so the existing buckets refuse writes for " +
+            time_between(status.at, *status.writes_paused_until) + " more");
+  }
   if (status.primary_sync)
     problems.push_back(incomplete_primary(*status.primary_sync, status, config));
   if (status.failover_is_paused) {

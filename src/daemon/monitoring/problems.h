@@ -18,7 +18,7 @@ BOOST_DEFINE_FIXED_ENUM_CLASS(Problem, std::uint8_t, opening, not_served, primar
                               certificate_expiring, certificate_expired, secret_of_records,
                               secret_of_node, low_space, access_log, importing, not_imported,
                               span_export, shard_unhealthy, shards_split, node_unhealthy,
-                              node_silent)
+                              node_silent, writes_paused)
 
 /// Returns an occurrence of `kind`, with the table's severity, consequence and remedy.
 [[nodiscard]] Attention describe(Problem kind, const ProblemSubject& subject, std::string message);

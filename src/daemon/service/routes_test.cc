@@ -401,6 +401,7 @@ TEST_F(ResponsesTest, every_response_matches_the_openapi_document) {
   get_all("/primary/g", {"/a"});
   succeed("POST", kGroup + "/failover/pause");
   succeed("POST", kGroup + "/failover/resume");
+  succeed("POST", kGroup + "/failover/resume-writes");
   succeed("POST", kGroup + "/failover");
   succeed("POST", kGroup + "/switchover", R"({"to": "b", "dry_run": false})");
   succeed("POST", kGroup + "/failback", R"({"dry_run": false})");

@@ -63,6 +63,8 @@ void add_replication(const Replication& replication, GroupStatus& group) {
     group.refusal = {group.at - replication.refused_for, replication.missing_target,
                      replication.refusal->to_string()};
   }
+  if (replication.write_pause > Duration())
+    group.writes_paused_until = group.at + replication.write_pause;
   group.writes_degraded = replication.degraded_writes;
   group.copies_written = replication.copies_written;
   for (const Replication::Target& known : replication.targets) {

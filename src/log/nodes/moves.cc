@@ -225,6 +225,8 @@ MoveReport NodeSet::Moves::report_of(const Move& move) const {
   MoveReport report{from_.primary, move.plan.wanted, from_.epoch + 1, move.options.kind,
                     move.options.automatic};
   report.exact = move.plan.is_proven;
+  if (!report.exact && report.kind == MoveKind::failover)
+    report.write_pause = set_.policy().write_pause();
   for (const Peer* const store : set_.peers()) {
     const HybridTime applied = store->state().applied_time;
     if (store->name() == move.plan.successor && !report.exact && applied != HybridTime())
@@ -376,6 +378,9 @@ Task<void> NodeSet::Moves::offer(const Succession& plan, std::span<const Candida
   if (policy.may_commit_alone() || now < set_.next_offer_ || reached <= policy.min_sync_replicas ||
       !context().check() || set_.lease_.silence() < lease_period(set_.options_.failover) + 1s)
     co_return Result<void>();
+  // The primary may be cut off from whatever the command needs.
+  const MoveOptions automatic{.kind = MoveKind::failover, .automatic = true};
+  GODWIT_CO_CHECK(co_await set_.ask_to_move(context(), plan.successor, automatic));
   // A primary that can still commit declines every offer, so the offers become ever rarer.
   set_.next_offer_ = now + std::clamp<Duration>(set_.lease_.silence() / 4, 1s, 1min);
   const Roles::Edit edit = [&](GroupState& state) -> Result<void> {
@@ -394,7 +399,6 @@ Task<void> NodeSet::Moves::consider_offer() {
     set_.world_.mark("a primary that cannot commit steps down");
     const Move move{{.kind = MoveKind::failover, .automatic = true},
                     {from_.successor, from_.successor, from_.primary, /*is_proven=*/true}};
-    GODWIT_CO_CHECK(co_await set_.ask_to_move(context(), from_.successor, move.options));
     GODWIT_CO_CHECK(co_await appoint(move));
     co_return Result<void>();
   }

@@ -64,6 +64,16 @@ Task<std::shared_ptr<void>> pass_on(const Context& context, Replica& primary,
 
 }  // namespace
 
+Result<void> end_write_pause(Draft& draft) {
+  const std::string key(kEpochKey);
+  GODWIT_TRY(const OptionalRow row, draft.rows.find({format::RECORD, key}));
+  format::EpochRecord record;
+  if (!row || !record.ParseFromString(row->value()) || record.refuses_until() == 0) return {};
+  record.clear_refuses_until();
+  draft.put(record_row(key, record.SerializeAsString()));
+  return {};
+}
+
 Leader::Leader(World& world, Parts parts, const Policy& policy, format::EpochRecord record)
     : world_(world),
       parts_(std::move(parts)),
@@ -234,7 +244,7 @@ LostPrimary Leader::as_lost() const {
 
 Result<void> Leader::check_loss() const {
   const auto left = std::chrono::ceil<std::chrono::seconds>(refuses_until_ - world_.mono_now());
-  if (left <= 0s) return {};
+  if (left <= 0s || record_.refuses_until() == 0) return {};
   return fail(Error(Code::unavailable,
                     fmt::format("a failover may have lost recent writes, so the existing buckets "
                                 "refuse writes for {} more seconds",
@@ -594,9 +604,9 @@ asio::awaitable<void> Leader::replay(Context context) {
 
 Replication Leader::describe() const {
   Replication status{.degraded_writes = degraded_writes_};
-  for (const Result<void>& admitted : {check_loss(), check_targets(policy_.mode)}) {
-    if (!admitted) status.refusal = admitted.error();
-  }
+  if (!check_loss()) status.write_pause = refuses_until_ - world_.mono_now();
+  if (const Result<void> admitted = check_targets(policy_.mode); !admitted)
+    status.refusal = admitted.error();
   refused_since_ =
       status.refusal ? std::optional(refused_since_.value_or(world_.mono_now())) : std::nullopt;
   if (refused_since_) status.refused_for = world_.mono_now() - *refused_since_;

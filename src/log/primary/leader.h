@@ -20,12 +20,16 @@ struct Replication {
     bool has_all = false;  ///< has installed all entries, including godwit's own
   };
   std::vector<Target> targets = {};
-  std::optional<Error> refusal = {};  ///< of a write, for lack of targets or after a loss
+  std::optional<Error> refusal = {};  ///< of a write, for lack of targets
   std::uint64_t degraded_writes = 0;
   std::optional<std::size_t> copies_written = {};  ///< see GroupStatus
   std::string missing_target = {};                 ///< causes `refusal`
   Duration refused_for{};
+  Duration write_pause{};  ///< the remaining time of Leader::check_loss
 };
+
+/// Is the decision of an entry that ends Leader::check_loss.
+[[nodiscard]] Result<void> end_write_pause(Draft& draft);
 
 /// Thread safety: engine executor only; calls may run concurrently.
 class Leader {

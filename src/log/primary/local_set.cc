@@ -454,11 +454,13 @@ Task<MoveReport> LocalSet::fail_over(const Context& context, const MoveOptions& 
                     MoveKind::failover, options.automatic};
   if (!options.dry_run) GODWIT_CO_CHECK(co_await ask_to_move(context, plan.successor, options));
   report.lacking = lost.commit.index - std::min(complete.index, lost.commit.index);
+  report.write_pause = plan.is_loss ? policy().write_pause() : Duration();
   describe_loss(plan, leader_.get(), *find(plan.successor).value(), report);
   if (options.dry_run) co_return report;
   const Succession expected = plan;
   GODWIT_CO_TRY(plan, co_await succeed(context, Reason::failover, planner, options));
   report.epoch = moves_ + 1;
+  report.write_pause = plan.is_loss ? policy().write_pause() : Duration();
   if (plan.is_proven != expected.is_proven || plan.successor != expected.successor)
     describe_loss(plan, nullptr, *local_, report);
   if (!wanted_.empty()) {

@@ -39,6 +39,7 @@ struct Policy {
 
   /// A write that has waited for a target may have failed for its client, so is never replayed.
   [[nodiscard]] bool replays_writes() const { return replays && mode == Mode::async; }
+  [[nodiscard]] Duration write_pause() const { return replays ? Duration() : pause_after_loss; }
   [[nodiscard]] bool may_commit_alone() const { return mode == Mode::async || degrades; }
   [[nodiscard]] bool has_quorum() const { return mode == Mode::semi_sync && !degrades; }
   [[nodiscard]] bool has_members() const { return mode != Mode::async && !has_quorum(); }

@@ -135,7 +135,8 @@ void combine(GroupStatus& all, const GroupStatus& part) {
            kSum(&T::in_doubt, &T::conflicts, &T::set_aside, &T::removals_held, &T::primary_holes,
                 &T::being_written, &T::writes_degraded, &T::background_errors, &T::handler_errors,
                 &T::events_dropped, &T::left_out, &T::unreadable),
-           if_any_has(kFirst)(&T::refusal, &T::failover_hold), if_any_has(kMax)(&T::last_failover),
+           if_any_has(kFirst)(&T::refusal, &T::failover_hold),
+           if_any_has(kMax)(&T::last_failover, &T::writes_paused_until),
            kAny(&T::failover_is_paused), if_all_have(kMin)(&T::copies_written),
            if_any_has(kNested)(&T::failback, &T::primary_sync),
            Rule{combine_incidents}(&T::incidents),
@@ -175,9 +176,10 @@ void combine(ReplicationMetrics& all, const ReplicationMetrics& part) {
 void combine(MoveReport& all, const MoveReport& part) {
   using namespace combining;
   using T = MoveReport;
-  by_rules(all, part, kFirst(&T::to, &T::kind, &T::automatic), kDerived(&T::from), kMax(&T::epoch),
-           kSum(&T::lacking, &T::backfilled), kAppend(&T::at_risk), kEvery(&T::exact),
-           kAny(&T::is_torn), if_any_has(kNested)(&T::sync), if_any_has(kMin)(&T::last_cut));
+  by_rules(all, part, kFirst(&T::to, &T::kind, &T::automatic), kDerived(&T::from),
+           kMax(&T::epoch, &T::write_pause), kSum(&T::lacking, &T::backfilled),
+           kAppend(&T::at_risk), kEvery(&T::exact), kAny(&T::is_torn),
+           if_any_has(kNested)(&T::sync), if_any_has(kMin)(&T::last_cut));
   if (all.from == all.to) all.from = part.from;
 }
 

@@ -31,6 +31,7 @@ inline constexpr Table kGroupCalls{
   Row<resume,          EveryShard,     HereAndTarget, none>{"resume", write},
   Row<set_workers,     EveryShard,     NodeOfTarget,  none>{"set_workers", repeatable},
   Row<move_primary,    MovingTogether, ThisNode,      none>{"move_primary", write},
+  Row<resume_writes,   EveryShard,     NodeOfPrimary, none>{"resume_writes", write},
   Row<pause_failover,  EveryShard,     ThisNode,      none>{"pause_failover", write},
   Row<resume_failover, EveryShard,     ThisNode,      none>{"resume_failover", write}};
 

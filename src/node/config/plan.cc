@@ -274,6 +274,8 @@ Result<void> check_with_primary(const GroupConfig& config) {
     return invalid_setting("failover.check_timeout", "must be > 0");
   if (failover.command_timeout <= Duration())
     return invalid_setting("failover.command_timeout", "must be > 0");
+  if (failover.write_pause < Duration() || failover.write_pause > std::chrono::days(365))
+    return invalid_setting("failover.write_pause", "must be between 0 and 365 days");
   if (failover.detection_window < failover.check_interval) {
     return invalid_setting("failover.detection_window", "is shorter than failover.check_interval");
   }

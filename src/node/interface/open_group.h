@@ -69,6 +69,10 @@ class Failover {
                                                       const MoveOptions& options) = 0;
   [[nodiscard]] virtual Task<void> pause_failover(const Context& context) = 0;
   [[nodiscard]] virtual Task<void> resume_failover(const Context& context) = 0;
+  /// Ends FailoverConfig::write_pause, if the group has such a pause. Call at the primary's node.
+  [[nodiscard]] virtual Task<void> resume_writes(const Context& /*context*/) {
+    co_return Result<void>();
+  }
   /// Changes the store to which an automatic failback returns.
   virtual void set_configured_primary(const std::string& store) = 0;
 };

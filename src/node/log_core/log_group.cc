@@ -27,6 +27,14 @@ class LogFailover final : public Failover {
   Task<void> resume_failover(const Context& context) override {
     return stores_.pause_failover(context, false);
   }
+  Task<void> resume_writes(const Context& context) override {
+    GODWIT_CO_TRY(const auto leader, co_await stores_.leader(context));
+    if (leader->check_loss()) co_return Result<void>();
+    std::vector<log::StagedBody> no_bodies;
+    GODWIT_CO_CHECK(
+        co_await leader->write(context, log::end_write_pause, no_bodies, stores_.policy().mode));
+    co_return co_await stores_.confirm(context, *leader);
+  }
   void set_configured_primary(const std::string& store) override {
     stores_.set_configured_primary(store);
   }
@@ -108,12 +116,13 @@ class LogShutdown final : public Shutdown {
 };
 
 Result<log::GroupOptions> options_of(const GroupConfig& config, const LogTuning& tuning) {
-  log::Policy policy{.mode = config.mode,
-                     .min_sync_replicas = config.min_sync_replicas,
-                     .degrades = config.on_insufficient_acks == OnInsufficientAcks::degrade,
-                     .fails_over = config.failover.automatic,
-                     .replays = config.diverged_writes == DivergedWrites::replay,
-                     .pause_after_loss = tuning.pause_after_loss};
+  log::Policy policy{
+      .mode = config.mode,
+      .min_sync_replicas = config.min_sync_replicas,
+      .degrades = config.on_insufficient_acks == OnInsufficientAcks::degrade,
+      .fails_over = config.failover.automatic,
+      .replays = config.diverged_writes == DivergedWrites::replay,
+      .pause_after_loss = tuning.pause_after_loss.value_or(config.failover.write_pause)};
   if (config.conflict_resolution || config.detection.others_write)
     policy.on_conflict = config.conflict_policy();
   if (policy.on_conflict == ConflictPolicy::merge) {

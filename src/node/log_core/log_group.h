@@ -11,7 +11,7 @@ struct LogTuning {
   Bytes max_inline_size = 64 * kKiB;
   std::optional<std::size_t> segments_per_checkpoint = {};
   Bytes reserve_size = kMiB;
-  Duration pause_after_loss = std::chrono::minutes(2);
+  std::optional<Duration> pause_after_loss = {};  ///< replaces FailoverConfig::write_pause
 };
 
 struct LogGroupSetup {

@@ -193,6 +193,9 @@ Shape shape_of(const GroupStatus& status) {
        {"handler_errors", status.handler_errors},
        {"events_dropped", status.events_dropped},
        {"refusal", status.refusal, "why writes are rejected; present until a put succeeds"},
+       {"writes_paused_until", status.writes_paused_until,
+        "present while the existing buckets refuse writes after a failover that may have lost "
+        "some"},
        {"failover_hold", status.failover_hold,
         "why no failover happens although the primary is unhealthy"},
        {"failback", status.failback, "present while an automatic failback is pending"},
@@ -457,6 +460,8 @@ Shape shape_of(const MoveReport& report, const MoveOptions& options) {
            {"last_cut", report.last_cut, "time of the cut on which a failover lands, if any"},
            {"torn", only_if(report.is_torn, true),
             "the new primary holds a state that the old primary never had"},
+           {"write_pause_ms", only_if(report.write_pause > Duration(), report.write_pause),
+            "the longest time for which the existing buckets refuse writes afterwards"},
            {"dry_run", options.dry_run}}};
 }
 

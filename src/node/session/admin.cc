@@ -129,6 +129,11 @@ Task<void> resume_failover(Session& session) {
   co_return co_await session.admin().failover().resume_failover(session.context({}));
 }
 
+Task<void> resume_writes(Session& session) {
+  GODWIT_CO_CHECK(check_has_primary(session));
+  co_return co_await session.admin().failover().resume_writes(session.context({}));
+}
+
 Task<void> set_configured_primary(Session& session, const std::string& store) {
   GODWIT_CO_CHECK(check_has_primary(session));
   session.admin().failover().set_configured_primary(store);

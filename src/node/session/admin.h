@@ -41,6 +41,8 @@ namespace godwit::node {
 [[nodiscard]] Task<MoveReport> move_primary(Session& session, const MoveOptions& options);
 [[nodiscard]] Task<void> pause_failover(Session& session);
 [[nodiscard]] Task<void> resume_failover(Session& session);
+/// Ends FailoverConfig::write_pause early.
+[[nodiscard]] Task<void> resume_writes(Session& session);
 /// Changes the store to which an automatic failback returns.
 [[nodiscard]] Task<void> set_configured_primary(Session& session, const std::string& store);
 
