@@ -25,7 +25,8 @@ def is_put(request):
 
 
 def is_delete(request):
-    return "delete" in request.query and b">k<" in request.body
+    is_in_batch = "delete" in request.query and b">k<" in request.body
+    return is_in_batch or (request.method, request.key) == ("DELETE", "k")
 
 
 @contextlib.contextmanager
@@ -34,7 +35,7 @@ def once(s3, matches, fault):
     faults = [fault]
     s3.rules.append(lambda request: matches(request) and faults and faults.pop())
     yield
-    assert not faults
+    eventually(lambda: not faults)  # The log changes the plain object after the response.
 
 
 def read(daemon):

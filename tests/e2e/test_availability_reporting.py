@@ -6,11 +6,14 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from support.commands import unwrapped
+from support.cores import IS_ON_LOG
 from support.daemon import GROUP
 from support.fake_s3 import CREDENTIALS, FakeS3, hold_until, refuse
 from support.regions import Regions
 from support.relay import Relay
 from support.wait import eventually
+
+LARGE = bytes(100_000)  # Is an object of its own, even on the log.
 
 
 def attention_kinds(status):
@@ -18,16 +21,18 @@ def attention_kinds(status):
 
 
 def test_a_version_that_cannot_expire_appears_in_status_log_and_metrics(daemon):
+    folder, work = (b"/bodies/", "delete replaced data") if IS_ON_LOG else (b"/versions/", "expire older versions")
     with FakeS3() as s3:
-        s3.rules.append(lambda request: "delete" in request.query and b"/versions/" in request.body
+        s3.rules.append(lambda request: "delete" in request.query and folder in request.body
                         and refuse(403, "AccessDenied"))
         daemon.configure(stores={"a": s3.url(), "b": f"file://{daemon.home}/b"},
-                         group='keep_versions = "10s"\n').start(env=CREDENTIALS).wait_settled()
+                         group='keep_versions = "10s"\nhealth_check_interval = "1s"\n')
+        daemon.start(env=CREDENTIALS).wait_settled()
         daemon.put("k", b"1")
         daemon.put("k", b"2")
         eventually(lambda: "background" in attention_kinds(daemon.status()))
-        assert "cannot expire older versions at a" in unwrapped(daemon.cli("status", expect=1).stdout)
-        assert "cannot expire older versions" in daemon.log()
+        assert f"cannot {work} at a" in unwrapped(daemon.cli("status", expect=1).stdout)
+        assert f"cannot {work}" in daemon.log()
         assert b'godwit_problem{kind="background"' in daemon.request("GET", "/metrics")[1]
         s3.rules.clear()
         eventually(lambda: not daemon.status()["attention"])
@@ -63,9 +68,9 @@ def with_buckets(daemon):
 def test_hanging_requests_are_reported_although_the_probes_pass(daemon, method, calls):
     released = threading.Event()
     with with_buckets(daemon) as (a, _), ThreadPoolExecutor() as pool:
-        a.rules.append(lambda request: request.method == method and request.key == "k"
+        a.rules.append(lambda request: request.method == method and (request.key == "k" or request.body == LARGE)
                        and hold_until(released))
-        pool.submit(daemon.request, method, f"{GROUP}/objects/k", b"2" if method == "PUT" else None)
+        pool.submit(daemon.request, method, f"{GROUP}/objects/k", LARGE if method == "PUT" else None)
         try:
             eventually(lambda: f"{calls} get no response" in repr(daemon.status()["attention"]),
                        timeout=50)  # The request itself times out after a minute.
@@ -77,9 +82,9 @@ def test_hanging_requests_are_reported_although_the_probes_pass(daemon, method, 
 @pytest.mark.quick
 def test_a_full_target_replaces_a_lost_primary(daemon):
     with with_buckets(daemon) as (a, b):
-        b.rules.append(lambda request: request.method == "PUT" and request.key == "new"
+        b.rules.append(lambda request: request.method == "PUT" and request.body == LARGE
                        and refuse(403, "QuotaExceeded"))
-        daemon.put("new")
+        daemon.put("new", LARGE)
         eventually(lambda: "full" in attention_kinds(daemon.status()))
         assert "a failover to b could lose 1 write" in daemon.cli("status", expect=1).stdout
         a.rules.append(lambda _request: refuse(500, "InternalError"))
@@ -87,8 +92,18 @@ def test_a_full_target_replaces_a_lost_primary(daemon):
 
 
 @pytest.mark.quick
-def test_a_primary_that_fails_every_get_is_replaced(daemon):
+def test_a_primary_that_fails_every_get_is_replaced_or_bypassed(daemon):
     with with_buckets(daemon) as (a, _):
         a.rules.append(lambda request: request.method == "GET" and refuse(500, "InternalError"))
         eventually(lambda: daemon.request("GET", f"{GROUP}/objects/k")[0] == 200)
-        assert daemon.status()["primary"] == "b"
+        if not IS_ON_LOG:
+            assert daemon.status()["primary"] == "b"
+            return
+
+        def is_reported_after_a_read():
+            assert daemon.request("GET", f"{GROUP}/objects/k") == (200, b"x")
+            return "cannot read objects at a" in repr(daemon.status()["attention"])
+
+        eventually(is_reported_after_a_read, interval=0.5)
+        a.rules.clear()
+        eventually(lambda: not is_reported_after_a_read())

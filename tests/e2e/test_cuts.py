@@ -8,12 +8,14 @@ import threading
 import pytest
 
 from support.commands import summary, unwrapped
+from support.cores import IS_ON_LOG
 from support.daemon import GROUP, remove_store
 from support.fake_s3 import CREDENTIALS, FakeS3, hold_until, refuse
 from support.serving import listen_options
 from support.wait import eventually
 
 FIRST_BACKUP = {"repo/pack-1": b"monday", "repo/index": b"pack-1"}
+SECOND_PACK = b"tuesday" * 20_000  # Is too large to travel inside the log.
 
 
 @pytest.fixture
@@ -21,7 +23,7 @@ def target():
     """An S3 service that holds back pack-2, and refuses it once `target.link_lost` is set."""
     with FakeS3() as s3:
         s3.link_lost = threading.Event()
-        s3.rules.append(lambda request: (request.method, request.key) == ("PUT", "repo/pack-2")
+        s3.rules.append(lambda request: request.body == SECOND_PACK
                         and hold_until(s3.link_lost, refuse(503, "SlowDown")))
         yield s3
         s3.link_lost.set()
@@ -36,14 +38,18 @@ def start_with_first_backup(daemon, target, group=""):
 
 
 def write_second_backup(daemon):
-    daemon.put("repo/pack-2", b"tuesday")
+    daemon.put("repo/pack-2", SECOND_PACK)
     daemon.put("repo/index", b"pack-2")
     assert daemon.request("DELETE", f"{GROUP}/objects/repo/pack-1")[0] == 200
     daemon.put("repo/snapshot-2", b"index")
 
 
 def wait_for_the_later_key(target):
-    eventually(lambda: "repo/snapshot-2" in target.memory.buckets["bucket"].objects)
+    objects = target.memory.buckets["bucket"].objects
+    if IS_ON_LOG:
+        eventually(lambda: any(b"repo/snapshot-2" in each.body for each in list(objects.values())))
+    else:
+        eventually(lambda: "repo/snapshot-2" in objects)
 
 
 def objects_of(daemon):

@@ -1,22 +1,33 @@
 """Writes through the daemon, across clean stops, crashes and the loss of the primary."""
+import contextlib
 import json
 import signal
-import socket
+import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from support.cores import IS_ON_LOG
 from support.daemon import GROUP, NO_SPURIOUS_FAILOVER, SLOW_PRIMARY_TOLERANCE, remove_store
+from support.fake_s3 import CREDENTIALS, FakeS3, hold_until
 from support.wait import eventually
 from support.write_load import WriteLoad
+
+
+def assert_stored(path, bodies):
+    """Checks that the file has one of `bodies`. The log installs a write after the response."""
+    if IS_ON_LOG:
+        eventually(lambda: path.read_bytes() in bodies, ignoring=(FileNotFoundError,))
+    assert path.read_bytes() in bodies, path
 
 
 @pytest.mark.quick
 def test_a_sync_write_reaches_every_store(daemon, tmp_path):
     daemon.configure().start()
-    daemon.put("x/y?mode=sync", b"hello")
+    status, receipt = daemon.request("PUT", f"{GROUP}/objects/x/y?mode=sync", b"hello")
+    assert (status, [each["ack"] for each in json.loads(receipt)["targets"]]) == (200, ["acknowledged"] * 2)
     for store in "abc":
-        assert (tmp_path / store / "x/y").read_bytes() == b"hello"
+        assert_stored(tmp_path / store / "x/y", [b"hello"])
     assert daemon.request("GET", f"{GROUP}/objects/x/y?preference=secondary") == (200, b"hello")
     assert daemon.stop() == 0
     assert "all targets are caught up" in daemon.log()
@@ -57,7 +68,7 @@ def test_writes_wait_for_a_failover_instead_of_failing(daemon, tmp_path):
     assert len(load.errors) <= len(load.threads)
     primary = tmp_path / daemon.status()["primary"]
     for key, bodies in load.update_allowed({}).items():
-        assert (primary / key).read_bytes() in bodies, key
+        assert_stored(primary / key, bodies)
 
 
 def test_a_stop_under_load_replicates_all_acknowledged_writes(daemon, tmp_path):
@@ -87,21 +98,24 @@ def test_a_paused_target_keeps_its_backlog_across_a_restart(daemon, tmp_path):
 
 @pytest.mark.slow
 def test_a_stop_does_not_wait_for_a_write_to_a_hung_store(daemon, tmp_path):
-    with socket.create_server(("127.0.0.1", 0)) as hung, ThreadPoolExecutor(1) as pool:
-        # Store b never responds, so a write is still waiting when the 1 s shutdown drain ends.
-        daemon.write_config(daemon.base_config(node='drain_timeout = "1s"\n') + f"""
+    released = threading.Event()
+    with FakeS3() as hung, contextlib.ExitStack() as cleanup:
+        pool = cleanup.enter_context(ThreadPoolExecutor(1))
+        cleanup.callback(released.set)
+        daemon.write_config(daemon.base_config(node='drain_timeout = "3s"\n') + f"""
             [stores.a]
             url = "file://{tmp_path}/a"
             [stores.b]
-            url = "s3://bucket?endpoint=http://127.0.0.1:{hung.getsockname()[1]}"
-            access_key = "k"
-            secret_key = "s"
+            url = "{hung.url()}"
             [stores.c]
             url = "file://{tmp_path}/c"
             [groups.g]
             primary = "a"
             targets = [{{ store = "b", sync_timeout = "1h" }}, {{ store = "c" }}]
-            {NO_SPURIOUS_FAILOVER}""").start()
+            health_check_timeout = "1h"
+            {NO_SPURIOUS_FAILOVER}""").start(env=CREDENTIALS).wait_settled()
+        # Store b stops responding, so a write is still waiting when the shutdown drain ends.
+        hung.rules.append(lambda _request: hold_until(released))
         write = pool.submit(daemon.request, "PUT", f"{GROUP}/objects/k?mode=sync&timeout=1h", b"x")
         eventually((tmp_path / "c/k").exists)
         assert not write.done()

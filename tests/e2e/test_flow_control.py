@@ -7,10 +7,13 @@ import threading
 
 import pytest
 
+from support.cores import IS_ON_LOG, old_core_only
 from support.daemon import GROUP
 from support.fake_s3 import CREDENTIALS, FakeS3, RateLimit, refuse
 from support.sick_disk import SickDisk
 from support.wait import eventually
+
+syncs_data_dir = old_core_only("the catalog is a cache of the log, and no write waits for its sync")
 
 
 @pytest.fixture
@@ -54,7 +57,8 @@ def test_a_write_to_a_hung_disk_times_out_and_never_replaces_a_later_write(daemo
     daemon.configure().start(env=disk.environment).wait_settled()
     daemon.put("first")
     with disk.fault("hung", daemon.home / hung):
-        assert request(daemon, "PUT", "key?timeout=1s", b"abandoned")[0] in (503, 504)
+        expected = (200,) if IS_ON_LOG and hung == "data" else (503, 504)
+        assert request(daemon, "PUT", "key?timeout=1s", b"abandoned")[0] in expected
 
     eventually(lambda: request(daemon, "PUT", "key", b"later")[0] == 200)
     eventually(lambda: all((daemon.home / store / "key").exists() for store in "abc"))
@@ -75,6 +79,7 @@ def test_a_write_to_a_hung_rocksdb_times_out_and_never_replaces_a_later_write(da
     assert request(daemon.start(), "GET", "key") == (200, b"later")
 
 
+@syncs_data_dir
 def test_a_write_that_keeps_a_version_times_out_at_a_hung_data_dir(daemon, disk):
     daemon.configure(group='keep_versions = "1h"\n').start(env=disk.environment).wait_settled()
     daemon.put("key?mode=sync")
@@ -86,6 +91,7 @@ def test_a_write_that_keeps_a_version_times_out_at_a_hung_data_dir(daemon, disk)
     assert request(daemon, "GET", "key") == (200, b"x")
 
 
+@syncs_data_dir
 def test_conditional_writes_and_completions_time_out_at_a_hung_data_dir(gateway, disk, monkeypatch):
     start = functools.partial(gateway.daemon.start, env=disk.environment)
     monkeypatch.setattr(gateway.daemon, "start", start)
@@ -101,6 +107,7 @@ def test_conditional_writes_and_completions_time_out_at_a_hung_data_dir(gateway,
             gateway.complete_upload(upload, {1: etag})
 
 
+@syncs_data_dir
 def test_a_delete_that_timed_out_at_a_hung_data_dir_has_no_effect(daemon, disk):
     daemon.configure().start(env=disk.environment).wait_settled()
     daemon.put("key?mode=sync")
@@ -116,7 +123,7 @@ def test_a_delete_that_timed_out_at_a_hung_data_dir_has_no_effect(daemon, disk):
 def test_excess_writes_to_a_slow_disk_are_refused_while_reads_succeed(daemon, disk):
     def write(writer):
         while not done.is_set():
-            status, body = request(daemon, "PUT", f"key{writer}", b"x")
+            status, body = request(daemon, "PUT", f"key{writer}", bytes(100_000))  # Cannot share a sync.
             if status != 200:
                 refusals.append((status, json.loads(body)["error"]))
 
@@ -167,10 +174,11 @@ def test_a_delete_reaches_a_full_target_behind_failing_writes(daemon, target):
 @pytest.mark.parametrize("full", ["a", "b"])
 def test_a_delete_keeps_the_older_version_without_room_for_a_copy(mount_small_disk, daemon, full):
     def versions(store):
-        return list(directories[store].glob(".godwit/versions/backup/*"))
+        pattern = ".godwit/bodies/*/*/*" if IS_ON_LOG else ".godwit/versions/backup/*"
+        return list(directories[store].glob(pattern))
 
     directories = {name: daemon.home / name for name in "ab"}
-    directories[full] = mount_small_disk("disk", "3m") / full
+    directories[full] = mount_small_disk("disk", "5m" if IS_ON_LOG else "3m") / full  # The log has a reserve.
     daemon.configure(stores={name: f"file://{path}" for name, path in directories.items()},
                      group='keep_versions = "30d"\n').start()
     body = b"x" * 2_000_000
@@ -202,9 +210,10 @@ def test_a_reload_changes_the_bandwidth_limit_of_one_target(daemon):
 
     configure("1KiB").start().wait_settled()
     body = b"x" * 4_000_000  # More than an hour at the limit.
-    daemon.put("large", body)
-    eventually((daemon.home / "b/large").exists)
-    daemon.put("empty", b"")
+    writes = {"large": body, "empty": b""}
+    for key in reversed(writes) if IS_ON_LOG else writes:  # On the log, no write overtakes another.
+        daemon.put(key, writes[key])
+        eventually((daemon.home / "b" / key).exists)
     eventually((daemon.home / "c/empty").exists)
     assert not (daemon.home / "c/large").exists()
 

@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor, as_completed
 
 import pytest
 
+from support.cores import IS_ON_LOG, old_core_only
 from support.daemon import SLOW_PRIMARY_TOLERANCE
 from support.gateway import (KEY_SECTION, MIB, b64, client_of, etag_of, multipart_etag_of, noise,
                              raises_s3_error)
@@ -100,6 +101,7 @@ def test_no_write_fails_while_the_primary_stops(regions, etcd):
 
 
 @pytest.mark.slow
+@old_core_only("on the log, a body belongs to no epoch, so no move waits for an upload")
 def test_a_switchover_waits_for_a_large_upload_but_a_failover_does_not(regions):
     def start_switchover(pool, new):
         """Requests two switchovers. The rejection of one proves that the other has begun."""
@@ -137,6 +139,27 @@ def test_a_switchover_waits_for_a_large_upload_but_a_failover_does_not(regions):
             assert (upload.result() == 200) == (command == "switchover")
 
 
+@pytest.mark.skipif(not IS_ON_LOG, reason="the old core waits for the upload, or fails it")
+@pytest.mark.parametrize("command", ["switchover", "failover"])
+def test_a_large_upload_outlasts_a_move_of_the_primary(regions, command):
+    def body():
+        yield bytes(40 * MIB)
+        finish_upload.wait()
+
+    finish_upload = threading.Event()
+    regions.start(group=LONG_LEASE + SLOW_PRIMARY_TOLERANCE)
+    with ThreadPoolExecutor(1) as pool:
+        try:
+            upload = pool.submit(regions.put, "nyc3", "large", body())
+            eventually(lambda: any((regions["sgp1"].home / "sgp1-documents").glob(".godwit/uploads/*")))
+            assert " done" in regions.cli("nyc3", command, "fra1", "--yes")
+            assert regions.put("nyc3", "small") == 200
+        finally:
+            finish_upload.set()
+        assert upload.result() == 200
+    assert regions.get("fra1", "large") == bytes(40 * MIB)
+
+
 def test_while_etcd_is_down_the_primary_keeps_serving_and_is_not_replaced(regions, etcd):
     regions.start(etcd)
     etcd.kill()
@@ -162,14 +185,18 @@ def test_without_etcd_a_manual_failover_keeps_the_writes_of_both_primaries(regio
     for region in TARGETS:
         regions[region].kill()
     regions.launch("sgp1")
-    eventually(lambda: regions.put("sgp1", "k?mode=async", b"written at sgp1") == 200)
+    if IS_ON_LOG:  # A primary that cannot commit in the group's mode begins no epoch.
+        eventually(lambda: "refused writes" in regions.cli("sgp1", "status"))
+        assert regions.put("sgp1", "k?mode=async", b"written at sgp1") == 503
+    else:
+        eventually(lambda: regions.put("sgp1", "k?mode=async", b"written at sgp1") == 200)
     for region in TARGETS:
         regions.launch(region)
     regions.wait_healthy()
     assert regions.status("sgp1")["primary"] == "fra1"
     assert regions.get("nyc3", "k") == b"written at fra1", "the later epoch wins"
-    [item] = json.loads(regions.request("sgp1", "GET", "/review")[1])["items"]
-    assert (item["kind"], item["key"]) == ("set_aside", "k")
+    items = json.loads(regions.request("sgp1", "GET", "/review")[1])["items"]
+    assert [(item["kind"], item["key"]) for item in items] == ([] if IS_ON_LOG else [("set_aside", "k")])
 
 
 def test_a_node_with_different_settings_is_rejected_with_both_values(regions):

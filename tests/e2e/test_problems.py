@@ -100,13 +100,14 @@ def test_repeated_warnings_are_counted_but_records_are_all_written(daemon):
 
 @pytest.mark.one_shard("each shard limits its own lines")
 def test_events_about_single_objects_do_not_flood_the_log(daemon):
+    unwanted = bytes(100_000)  # Is too large to travel inside the log.
     with FakeS3() as s3:
-        s3.rules.append(lambda request: request.body == b"unwanted" and refuse(400, "InvalidArgument"))
+        s3.rules.append(lambda request: request.body == unwanted and refuse(400, "InvalidArgument"))
         text = daemon.configure(stores={"a": daemon.home / "a", "b": s3.url()}).config_path.read_text()
         daemon.write_config(text.replace('store = "b"', 'store = "b", max_retry_attempts = 1'))
         daemon.start(env=CREDENTIALS).wait_settled()
         for number in range(30):
-            daemon.put(f"k{number}", b"unwanted")
+            daemon.put(f"k{number}", unwanted)
         eventually(lambda: daemon.status()["targets"][0]["dead_letters"] == 30)
         assert daemon.stop() == 0
     assert "line=write_failed about=b" in daemon.log()

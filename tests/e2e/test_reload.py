@@ -3,6 +3,7 @@ import json
 
 import pytest
 
+from support.cores import IS_ON_LOG
 from support.ports import reserve_port
 from support.wait import eventually
 
@@ -35,12 +36,16 @@ def test_a_dry_run_predicts_the_reload_and_changes_nothing(daemon):
     eventually(lambda: targets_of(daemon) == ["b", "d"])
 
 
-def test_a_removed_store_returns_only_with_its_old_settings(daemon):
+def test_a_removed_store_returns_with_new_settings_or_not_at_all(daemon):
     daemon.configure().start().wait_settled()
     daemon.configure(stores=stores(daemon, "ab")).cli("config", "reload")
     eventually(lambda: targets_of(daemon) == ["b"])
     config = daemon.configure().config_path.read_text()
     daemon.write_config(config.replace("[stores.c]\n", '[stores.c]\nregion = "cloud"\n'))
+    if IS_ON_LOG:
+        daemon.cli("config", "reload")
+        assert [each["region"] for each in daemon.wait_settled().status()["targets"]][1:] == ["cloud"]
+        return
     assert "previously used with another" in daemon.cli("config", "reload", expect=3).stdout
     assert targets_of(daemon) == ["b"]
 
@@ -96,9 +101,10 @@ def test_the_configured_primary_has_a_priority_and_a_bandwidth_as_a_target(daemo
     configure('priority = 2, bandwidth = "1KiB"').start().wait_settled()
     daemon.cli("switchover", "b", "--yes")
     eventually(lambda: successor() == "c")  # With equal priorities, "a" would precede "c".
-    daemon.put("large", b"x" * 1_000_000)  # A quarter of an hour at the limit.
-    eventually((daemon.home / "c/large").exists)
-    daemon.put("empty", b"")
+    writes = {"large": b"x" * 1_000_000, "empty": b""}  # A quarter of an hour at the limit.
+    for key in reversed(writes) if IS_ON_LOG else writes:  # On the log, no write overtakes another.
+        daemon.put(key, writes[key])
+        eventually((daemon.home / "c" / key).exists)
     eventually((daemon.home / "a/empty").exists)
     assert not (daemon.home / "a/large").exists()
 

@@ -10,6 +10,7 @@ import subprocess
 import pytest
 
 from support.collector import Collector, opentelemetry_python
+from support.cores import IS_ON_LOG
 from support.gateway import Gateway, raises_s3_error
 from support.pages import all_commands_of
 from support.programs import run
@@ -90,7 +91,7 @@ def test_the_log_names_the_store_that_a_slow_request_waited_for(two_sites):
             request = put.result()["ResponseMetadata"]["RequestId"]
         [line] = eventually(lambda: [line for line in a.log().splitlines() if request in line], timeout=5)
         assert re.search(r"warning slow request .*operation=PutObject bucket=docs key=slow ms=\d+ "
-                         r'waited_for="target b" stages="admission .*store a put ', line), line
+                         r'waited_for="target b" stages="admission .*store a (put|append) ', line), line
         return True
 
     eventually(explains_a_slow_put)  # On a busy machine, another stage can take even longer.
@@ -119,11 +120,14 @@ def test_trace_shows_the_requests_that_match_its_filters(daemon):
         return {" ".join(filter(None, map(stage.get, ("kind", "store", "operation")))) for stage in request["stages"]}
 
     assert (written["request_id"], written["bytes"], written["status"]) == (put, 4, 200)
-    assert stages(written) >= {"admission", "client", "catalog", "commit", *(
-        f"store {name} put" for name in gateway.stores), "target rocks"}
+    # The log appends a small body together with its entry.
+    writes = {f"store {gateway.primary} append"} if IS_ON_LOG else {
+        "catalog", *(f"store {name} put" for name in gateway.stores)}
+    assert stages(written) >= {"admission", "client", "commit", "target rocks", *writes}
     assert all(0 <= stage["start_ms"] <= stage["start_ms"] + stage["duration_ms"] <= written["duration_ms"] + 0.01
                for stage in written["stages"])
-    assert stages(read) >= {f"store {gateway.primary} get", f"store {gateway.primary} read"}
+    calls = ["read"] if IS_ON_LOG else ["get", "read"]  # The log may still have the body in memory.
+    assert stages(read) >= {f"store {gateway.primary} {call}" for call in calls}
     assert (missed["error"], missed["fault"]) == ("NoSuchKey", False)
 
 
