@@ -223,6 +223,8 @@ Task<std::unique_ptr<OpenGroup>> open_group(const Context& context, const GroupC
                                             const Plan& plan, GroupResources resources) {
   if (read_test_hook(resources.world, TestHook::core) == "log")
     co_return co_await open_on_log(context, config, plan, std::move(resources));
+  if (config.failover.write_pause != FailoverConfig().write_pause)
+    co_return invalid_setting("failover.write_pause", "has no effect in this release");
   auto group = std::make_unique<CoreGroup>(std::move(resources));
   const Result<void> opened = co_await group->open(context, config, plan);
   if (opened) co_return std::move(group);

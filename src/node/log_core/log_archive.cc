@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include "base/checksum.h"
-#include "base/suggest.h"
 #include "log/decide/attributes.h"
 #include "log/group/versions.h"
 #include "objects/encryption.h"
@@ -108,7 +107,7 @@ class LogArchive final : public Archive {
 
   Task<ReviewPage> review(const Context& context, const ReviewQuery& query) override {
     const std::string& store = group_.stores().local().name();
-    if (!query.store.empty()) GODWIT_CO_CHECK(check_served(query.store));
+    if (!query.store.empty()) GODWIT_CO_CHECK(group_.stores().find(query.store));
     const log::RowKey first{log::format::REVIEW, ""};
     GODWIT_CO_TRY(auto rows,
                   co_await group_.replica().catalog().scan(context, query.prefix, first, SIZE_MAX));
@@ -287,15 +286,6 @@ class LogArchive final : public Archive {
   Task<bool> has_later_write(const Context& context, const log::format::Row& item) {
     return group_.replica().catalog().read(
         context, [&item](const log::Rows& rows) { return is_superseded(rows, item); });
-  }
-
-  Result<void> check_served(const std::string& store) const {
-    const Result<log::Member*> found = group_.stores().find(store);
-    if (found) return {};
-    log::Names names;
-    for (const log::Member* const member : group_.stores().members())
-      names.push_back(member->name());
-    return fail(Error(found.error()).with_hint(suggest(store, names)));
   }
 
   /// Removes the steps whose version equals the current one, as after an earlier restore.
