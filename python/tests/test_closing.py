@@ -16,6 +16,7 @@ from godwit.backup import ReplicationManager, S3Client
 from godwit.stores import get_store
 from godwit.stores.replication import ReplicaHealth, ReplicaTarget
 from helpers import FOREVER, logged, run_python
+from support.cores import IS_ON_LOG
 from support.fake_s3 import CREDENTIALS, FakeS3, drop_request, refuse
 from support.wait import eventually
 
@@ -61,6 +62,11 @@ def run_backup_job(home, s3, ending):
         run(manager.replicate_backup(run(BackupManager(primary).create_backup("dump"))))
     """
     return run_python(job, ending, cwd=home)
+
+
+def s3_value(s3, id):
+    with bucket_of(s3) as bucket:
+        return bucket.get(id)
 
 
 def ids_in(s3):
@@ -241,7 +247,12 @@ def test_only_its_writer_reports_a_put_that_can_still_arrive(home, s3, start_job
         job.save(b"1", id="dump" if name == writer else "other")
     for name in ("client", "owner"):
         left = jobs[name].close()
-        assert (left.drained, left.in_doubt) == ((False, 1) if name == writer else (True, 0))
+        # The log repeats an install with the same body, so the late request changes nothing.
+        assert (left.drained, left.in_doubt) == ((False, 1) if name == writer and not IS_ON_LOG else (True, 0))
+
+
+# On the log, a late copy has a condition, and the next job would also repair its effect.
+LATE_COPY = (True, 0) if IS_ON_LOG else (False, 1)
 
 
 def test_a_job_reports_a_late_copy_that_would_replace_its_write(home, s3, cleanup, start_job):
@@ -254,7 +265,8 @@ def test_a_job_reports_a_late_copy_that_would_replace_its_write(home, s3, cleanu
     second = start_job(home / "primary", s3.url())
     second.save(b"new", id="dump")
     left = second.close()
-    assert (left.drained, left.in_doubt, left.backlogs) == (False, 1, {})
+    assert (left.drained, left.in_doubt, left.backlogs) == (*LATE_COPY, {})
+    assert s3_value(s3, "dump") == b"new"
 
 
 async def test_a_backup_job_reports_a_late_copy_that_would_replace_its_backup(home, s3, cleanup):
@@ -269,7 +281,7 @@ async def test_a_backup_job_reports_a_late_copy_that_would_replace_its_backup(ho
     await run_job(b"old", hang_copies(s3, cleanup).is_set, 0)
     s3.rules.clear()
     left = await run_job(b"new", lambda: True)
-    assert (left.drained, left.in_doubt) == (False, 1)
+    assert (left.drained, left.in_doubt) == LATE_COPY
 
 
 @pytest.mark.parametrize("later_id", ["dump", "other"])

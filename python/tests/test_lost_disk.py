@@ -10,6 +10,7 @@ from godwit import open as open_group
 from godwit.crdt import GCounter, GSet
 from godwit.multi_primary import MultiMasterDB
 from godwit.quorum import LeaderlessDB
+from support.cores import IS_ON_LOG
 from support.ports import reserve_port
 from support.serving import client_for, serving, wait_until_well
 
@@ -32,6 +33,14 @@ def container(home):
     return start
 
 
+def accept_one_copy(store, missing):
+    """On the log, `sync` mode writes without any target only once the targets are paused."""
+    if IS_ON_LOG and store.config.mode == "sync":
+        with pytest.raises(GodwitError, match="needs a target"):
+            store.save({"id": "y"})
+        store._keeper().pause(missing)
+
+
 @pytest.mark.parametrize("mode", ["sync", "async"])
 def test_a_new_container_fails_over(container, mode):
     with container(mode) as store:
@@ -39,6 +48,7 @@ def test_a_new_container_fails_over(container, mode):
         store.full_sync()
     with container(mode, down="a") as store:
         assert store.exists("x")
+        accept_one_copy(store, "primary")
         store.save({"id": "y"})
         assert store.list_ids() == ["x", "y"]
 
@@ -48,9 +58,10 @@ def test_an_uncertain_container_writes_only_after_an_explicit_failover(container
         store.save({"id": "x"})
     with container("sync", down="b") as store:
         assert store.list_ids() == ["x"]
-        with pytest.raises(GodwitError, match="'copy' cannot be reached and may hold newer writes"):
+        with pytest.raises(GodwitError, match="'copy' cannot be reached and may hold newer writes|later writes: 'copy'"):
             store.save({"id": "y"})
         store.move_primary("failover")
+        accept_one_copy(store, "copy")
         store.save({"id": "y"})
 
 

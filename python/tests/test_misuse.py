@@ -17,6 +17,7 @@ from godwit.stores.replication import (
     ReplicationMode,
 )
 from helpers import CustomStore, run_python
+from support.cores import IS_ON_LOG, old_core_only
 from support.wait import eventually
 
 
@@ -61,6 +62,17 @@ def test_items_with_the_same_run_id_stay_distinct_in_custom_stores(open_store):
         assert {"a", "b", "r2"} <= set(copy.list_ids())
 
 
+@pytest.mark.skipif(not IS_ON_LOG, reason="the old core refuses the second process")
+def test_a_second_process_takes_its_turn_without_losing_a_write(home, open_store, directory):
+    with open_store(directory("copy")) as store:
+        store.save({"id": "x"})
+        program = "godwit.open('primary', {'t0': 'copy'}, data_dir='elsewhere').save({'id': 'y'})"
+        assert run_python("import godwit", program, cwd=home).returncode == 0
+        eventually(lambda: store.save({"id": "z"}), ignoring=[GodwitError])
+        assert store.list_ids() == ["x", "y", "z"]
+
+
+@old_core_only("the log fences the first process, which continues after the second")
 def test_second_process_is_refused_with_a_remedy(home, open_store, directory):
     with open_store(directory("copy")) as store:
         store.save({"id": "x"})
@@ -90,20 +102,26 @@ def test_close_does_not_wait_for_an_unreachable_target(home, open_store, directo
 def test_sync_write_reports_the_error_of_the_target(open_store):
     custom = CustomStore()
     save = custom.save
-    custom.save = lambda item: save(item) if item.run_id.startswith(".godwit") else 1 / 0
+    allowed = [".godwit"]
+    custom.save = lambda item: save(item) if item.run_id.startswith(allowed[0]) else 1 / 0
     store = open_store(
         ReplicaTarget("t", custom, "r", sync_timeout_seconds=1), mode=ReplicationMode.SYNC
     )
 
+    if IS_ON_LOG:  # A target that only refuses the name keeps the write in its log.
+        store.list_ids()
+        allowed[0] = "nothing"
+
     def error_names_the_cause():  # On a busy machine a write can time out before its first attempt.
         with pytest.raises(GodwitError) as caught:
             store.save({"id": "x"})
-        return "put 'x': ZeroDivisionError" in str(caught.value)
+        return ("ZeroDivisionError" if IS_ON_LOG else "put 'x': ZeroDivisionError") in str(caught.value)
 
     eventually(error_names_the_cause)
 
 
 @pytest.mark.slow  # This test waits for one of godwit's built-in timeouts.
+@old_core_only("the log of a directory fences a killed process without a wait")
 def test_wait_for_a_killed_process_is_logged_and_interruptible(home):
     run_python(
         """

@@ -10,6 +10,9 @@ import threading
 import godwit
 import pytest
 from godwit import GodwitError, InvalidArgumentError, NetworkError
+from godwit.crdt import GCounter
+from godwit.multi_primary import MultiMasterDB
+from godwit.quorum import LeaderlessDB
 from helpers import run_python
 
 from support.gateway import KEY_SECTION, client_of
@@ -144,6 +147,24 @@ def test_connect_follows_the_rules_of_the_daemon(daemon, home):
         store.list_ids()
 
 
+@pytest.mark.parametrize(
+    "topology, database, other",
+    [("multi_primary", MultiMasterDB, LeaderlessDB), ("leaderless", LeaderlessDB, MultiMasterDB)],
+)
+def test_a_database_connects_to_a_daemon_of_its_topology(daemon, topology, database, other):
+    daemon.configure(topology=topology, group='conflict_resolution = "merge"\nmerger = "join"\n')
+    daemon.start().wait_settled()
+    with database.connect(daemon.url, "g") as db:
+        assert db.write("plan", {"steps": 3}) and db.read("plan") == {"steps": 3}
+        visits = GCounter()
+        visits.increment("here", 2)
+        assert db.merge("visits", visits).value() == 2
+        assert db.delete("plan") and db.read("plan") is None
+        assert db.keys() == ["visits"] and sorted(db.status()) == ["a", "b", "c"]
+    with pytest.raises(InvalidArgumentError, match="topology"):
+        other.connect(daemon.url, "g").keys()
+
+
 SHARDED_KEYS = sorted(f"{bucket_in(shard, 4)}/k" for shard in range(4))
 
 
@@ -228,4 +249,6 @@ def test_a_connected_restore_is_encrypted_and_internal_objects_stay_private(daem
         assert all("/calls/restore" in line for line in actions)
         with pytest.raises(InvalidArgumentError):
             store.get(".godwit/group")
-    assert b"plaintext" not in (home / "a/photos/a").read_bytes()
+    assert daemon.stop() == 0  # The plain file is then installed.
+    stored = (home / "a/photos/a").read_bytes()
+    assert b"plaintext" not in stored and stored != b"second"

@@ -118,7 +118,7 @@ def test_two_dead_nodes_fail_writes_and_reads(open_db):
     assert not db.write("k", 2)
     with pytest.raises(NetworkError) as caught:
         db.read("k")
-    assert "1 of 2 stores responded" in str(caught.value)
+    assert caught.match("1 of 2 stores responded|2 stores must respond, but only 1 did")
     nodes[1].is_dead = nodes[2].is_dead = False
     assert db.read("k") == 2
 

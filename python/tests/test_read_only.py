@@ -6,8 +6,14 @@ import threading
 import pytest
 
 import godwit
+from godwit.crdt import GCounter
+from godwit.multi_primary import MultiMasterDB
+from godwit.quorum import LeaderlessDB
 from godwit.stores.replication import ReadPreference, ReplicaTarget, ReplicationConfig, ReplicationMode
+from support.cores import IS_ON_LOG
 from support.fake_s3 import FakeS3, drop_request, hold_until, refuse
+
+needs_log = pytest.mark.skipif(not IS_ON_LOG, reason="the old core's readers have no rows")
 
 
 @pytest.fixture
@@ -61,3 +67,72 @@ def test_a_reader_skips_stores_that_fail_or_hang(servers, reader, cleanup):
     servers[1].rules.append(lambda request: hold_until(ended, drop_request))
     servers[2].rules.append(lambda request: refuse(403, "AccessDenied"))
     assert reader.get("r1").passed and reader.list_ids() == ["r1"]
+
+
+def test_a_reader_follows_a_writer_that_replaces_its_checkpoints(servers, reader):
+    with read_scaling(servers) as writer:
+        for batch in range(4):
+            for number in range(70):
+                writer.save({"run_id": f"n{number}", "batch": batch})
+            writer.delete(f"n{batch}")
+            writer.full_sync()
+            assert reader.list_ids("n") == writer.list_ids("n")
+            assert reader.get("n69").batch == batch and not reader.exists(f"n{batch}")
+
+
+@needs_log
+@pytest.mark.parametrize("size", [10, 100_000])
+def test_a_reader_finds_an_object_whose_name_the_stores_refuse(servers, reader, size):
+    for s3 in servers:
+        s3.rules.append(lambda request: request.method == "PUT" and request.key == "r1" and refuse(403, "AccessDenied"))
+    writer = read_scaling(servers)
+    writer.save(b"x" * size, id="r1")
+    writer.close()
+    with read_scaling(servers, read_only=True) as later:  # `reader` may return the plain object.
+        assert [later.get("r1") for _ in range(2)] == [b"x" * size] * 2
+
+
+def test_a_reader_sees_an_object_that_no_writer_has_imported(home):
+    with godwit.open(f"{home}/a", {"copy": f"{home}/b"}) as writer:
+        writer.save(b"1", id="own")
+    (home / "a/foreign").write_bytes(b"2")
+    with godwit.open(f"{home}/a", {"copy": f"{home}/b"}, read_only=True) as reader:
+        reader.get_file("foreign", home / "got")
+    assert (home / "got").read_bytes() == b"2"
+
+
+@needs_log
+def test_a_reader_of_a_multi_primary_database_merges_concurrent_values(home):
+    nodes = {name: f"{home}/{name}" for name in "abc"}
+    with MultiMasterDB(nodes, merges=True) as writer:
+        for node in nodes:
+            writer.pause(node)
+        for node, amount in zip(nodes, (100, 20, 3)):
+            visits = GCounter()
+            visits.increment(node, amount)
+            writer.merge("visits", visits, region=node)
+        for node in nodes:
+            writer.resume(node)
+    with MultiMasterDB(nodes, merges=True, read_only=True) as reader:
+        assert GCounter(reader.read("visits")).value() == 123
+        assert reader.keys() == ["visits"] and reader.read("absent") is None
+        with pytest.raises(godwit.GodwitError, match="read_only"):
+            reader.write("k", 1)
+
+
+@needs_log
+def test_a_reader_of_a_leaderless_database_asks_a_quorum(home):
+    nodes = {name: f"{home}/{name}" for name in "abc"}
+    with LeaderlessDB(nodes) as writer:
+        assert writer.write("plan", 1) and writer.write("token", "valid")
+    shutil.copytree(home / "a", home / "backup")
+    with LeaderlessDB(nodes) as writer:
+        assert writer.write("plan", 2) and writer.delete("token")
+    shutil.rmtree(home / "a")
+    (home / "backup").rename(home / "a")
+    with LeaderlessDB(nodes, read_only=True) as reader:
+        assert (reader.read("plan"), reader.read("token")) == (2, None)
+        shutil.rmtree(home / "b")
+        shutil.rmtree(home / "c")
+        with pytest.raises(godwit.NetworkError, match="no quorum"):
+            reader.read("plan")

@@ -162,6 +162,7 @@ TEST_F(BadInput, only_multi_primary_accepts_a_write_region_and_time) {
 }
 
 TEST_F(BadInput, a_catalog_of_a_newer_format_is_refused_and_left_as_it_is) {
+  if (is_on_log()) GTEST_SKIP() << "the log has the format number, and its catalog is a cache";
   open();
   ASSERT_TRUE(store_->pause("b"));
   ASSERT_TRUE(store_->put("k", "1"));

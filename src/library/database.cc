@@ -98,6 +98,7 @@ Database::~Database() = default;
 /// Carries out the attempts that a NodeOrder plans.
 class MultiMasterDB::Router {
  public:
+  /// A node without a name leaves the choice to the store.
   struct Node {
     std::string name;
     std::string region;
@@ -108,7 +109,7 @@ class MultiMasterDB::Router {
 
   /// Errors: invalid_argument, with the closest name.
   Result<std::optional<std::size_t>> find(const std::string& name) const {
-    if (name.empty()) return std::nullopt;
+    if (name.empty() || nodes_.front().name.empty()) return std::nullopt;
     std::vector<std::string> names;
     for (const Node& node : nodes_) {
       if (node.name == name) return names.size();
@@ -198,6 +199,7 @@ class MultiMasterDB::Router {
 
   /// Returns the error of a call that has failed at every node.
   Error combine(const std::vector<std::pair<std::size_t, Error>>& failures) {
+    if (nodes_.front().name.empty()) return failures.front().second;
     const GroupStatus status = store_.status().value_or(GroupStatus());
     std::vector<std::string> causes;
     Retry retry = Retry::never;
@@ -244,20 +246,24 @@ Result<std::unique_ptr<MultiMasterDB>> MultiMasterDB::start(
   GODWIT_TRY(const GroupStatus status, status_with_topology(store, Topology::multi_primary));
   std::vector<Router::Node> nodes;
   std::size_t home = 0;
+  const library::Destination& where = ReplicatedStore::Impl::of(store).destination;
+  // A daemon or a reader chooses the node itself.
+  const bool chooses_nodes = where.daemons.empty() && !where.config.read_only;
+  if (!chooses_nodes) nodes.emplace_back();
   for (const TargetStatus& target : status.targets) {
+    if (!chooses_nodes) break;
     if (std::ranges::count(status.targets, target.region, &TargetStatus::region) > 1) {
       return fail(Error(Code::invalid_argument,
                         fmt::format("several nodes are in the region '{}'", target.region))
                       .with_hint("give each node its own region"));
     }
-    if (target.region == ReplicatedStore::Impl::of(store).destination.config.region)
-      home = nodes.size();
+    if (target.region == where.config.region) home = nodes.size();
     nodes.push_back({target.name, target.region});
   }
   if (nodes.empty()) return fail(Code::invalid_argument, "the group has no store");
   std::unique_ptr<MultiMasterDB> database(new MultiMasterDB(store, std::move(owned)));
   database->router_ = std::make_unique<Router>(store, std::move(nodes), home);
-  GODWIT_CHECK(database->router_->await_catch_up());
+  if (chooses_nodes) GODWIT_CHECK(database->router_->await_catch_up());
   return database;
 }
 

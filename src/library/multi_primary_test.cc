@@ -297,6 +297,7 @@ TEST_F(MultiPrimary, a_group_that_had_a_primary_compares_its_stores) {
 }
 
 TEST_F(MultiPrimary, each_change_is_followed_by_a_marker_so_that_an_older_snapshot_is_noticed) {
+  if (is_on_log()) GTEST_SKIP() << "the log itself shows a restored store";
   config_.health_check_interval = 1s;
   open();
   const std::string before = file_contents("sgp1/.godwit/group");

@@ -467,12 +467,13 @@ TEST_F(StoreTest, the_loser_of_a_conflict_is_kept_in_its_directory) {
   ASSERT_TRUE(store_->put("k", "ours"));
   ASSERT_TRUE(eventually([&] { return settled() && body_in_b("k") == "ours"; })) << diagnostics();
   std::vector<std::string> kept;
-  for (const auto& entry : fs::recursive_directory_iterator(path("b/.godwit/conflicts"))) {
+  const std::string folder = is_on_log() ? "b/.godwit/bodies" : "b/.godwit/conflicts";
+  for (const auto& entry : fs::recursive_directory_iterator(path(folder))) {
     if (entry.is_regular_file()) kept.push_back(fs::relative(entry.path(), path("b")).string());
   }
   ASSERT_EQ(kept.size(), 1U);
   EXPECT_EQ(body_in_b(kept[0]), "theirs");
-  EXPECT_EQ(fs::path(kept[0]).filename(), "k");
+  EXPECT_EQ(is_on_log() ? review().at(0).key : fs::path(kept[0]).filename().string(), "k");
 }
 
 TEST_F(StoreTest, the_loser_of_a_conflict_is_restored_or_dropped) {
@@ -505,7 +506,9 @@ TEST_F(StoreTest, an_overwritten_object_is_restored_in_directories_and_databases
   ASSERT_EQ(versions.size(), 2U);
   EXPECT_EQ(versions[1].size, 5U);
   ASSERT_TRUE(eventually([&] { return settled(); })) << diagnostics();
-  EXPECT_EQ(body_in_b(".godwit/versions/dir/k/~" + versions[1].id), "first");
+  if (!is_on_log()) {
+    EXPECT_EQ(body_in_b(".godwit/versions/dir/k/~" + versions[1].id), "first");
+  }
   ASSERT_TRUE(store_->move_primary({.to = "a"}));
   const auto restored = store_->restore({.key = "dir/k", .version = versions[1].id}).value();
   EXPECT_FALSE(restored.steps.at(0).error);

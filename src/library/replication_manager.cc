@@ -82,7 +82,9 @@ Result<std::vector<Backup>> find_backups(ReplicatedStore& store, const Retention
       if (!head && head.error().code() == Code::not_found) continue;  // deleted since the listing
       if (!head) return std::unexpected(head.error());
       const bool has_time = head->version.time != HybridTime();
-      const auto written = has_time ? std::optional(head->version.time.wall()) : std::nullopt;
+      auto written = has_time ? std::optional(head->version.time.wall()) : std::nullopt;
+      // The version of another program's object can have the time of its import.
+      if (written > head->info.modified + std::chrono::seconds(1)) written = head->info.modified;
       backups.push_back(transfer::backup_of(head->info, written, options.default_type));
       if (versions != nullptr) versions->emplace(backups.back().key, head->version);
     }

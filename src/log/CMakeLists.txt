@@ -9,7 +9,7 @@ godwit_add_library(log
           decide/attributes.cc decide/decide.cc decide/history.cc
           local/bodies.cc local/catalog.cc local/checkpointer.cc local/importer.cc
           local/inline_bodies.cc local/install_pass.cc local/installer.cc local/journal.cc
-          local/learned_checksums.cc local/named_bodies.cc
+          local/learned_checksums.cc local/named_bodies.cc local/read_only_replica.cc
           local/opening.cc local/replica.cc local/sequencer.cc local/stager.cc ${generated}.cc
   DEPS base world kv store clock transfer replica_format
   LINK nlohmann_json::nlohmann_json PkgConfig::PROTOBUF PkgConfig::ZSTD

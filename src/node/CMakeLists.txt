@@ -8,8 +8,9 @@ godwit_add_library(node
           session/admin.cc session/objects.cc session/session.cc
           calls/call_server.cc calls/calls.cc calls/combine.cc
           log_core/log_archive.cc log_core/log_group.cc log_core/log_mesh.cc log_core/log_nodes.cc log_core/log_targets.cc
-          log_core/log_upkeep.cc log_core/takeovers.cc
-          log_core/log_origin.cc log_core/mesh_archive.cc log_core/mesh_upkeep.cc
+          log_core/log_source.cc log_core/log_upkeep.cc
+          log_core/mesh_archive.cc log_core/mesh_upkeep.cc log_core/stored_group.cc
+          log_core/copy_back.cc log_core/log_origin.cc log_core/takeovers.cc
           core/catalog_home.cc core/drain.cc core/inventory.cc
           core/membership.cc core/offline.cc core/open_group.cc core/parts.cc
           core/read_only_store.cc core/read_sources.cc core/settings.cc core/targets.cc

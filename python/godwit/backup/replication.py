@@ -466,7 +466,7 @@ def _is_comparing(store: ReplicatedStore) -> bool:
     if target["state"] == "failed":
         store.list(most=1)  # raises the primary's error, if the primary is at fault
         raise GodwitError(f"'{target['name']}': {target['why_failed']}")
-    return "last_comparison" not in target
+    return "last_comparison" not in target and not target["caught_up"]
 
 
 def _check_whole(report: dict[str, Any]) -> None:

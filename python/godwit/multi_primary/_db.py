@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 import weakref
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
@@ -20,7 +20,7 @@ from ..crdt import State
 from ..errors import InvalidArgumentError, NotFoundError
 from ..stores._items import check_id
 from ..stores._store import settled
-from ._group import Group, open_group
+from ._group import Group, connector, open_group
 from ._nodes import named
 from ._values import pack, unpack
 
@@ -72,7 +72,7 @@ class MultiMasterDB:
 
     The database opens on first use or in a `with` statement. Pending replication is stored in
     `data_dir` and resumes at the next open. Processes on one machine can share the `data_dir`.
-    Thread-safe.
+    With `read_only`, other machines can read beside the writer. Thread-safe.
     """
 
     def __init__(
@@ -83,14 +83,32 @@ class MultiMasterDB:
         merges: bool = False,
         name: str = "",
         data_dir: str | os.PathLike[str] = "",
+        read_only: bool = False,
     ) -> None:
         self._nodes = named(nodes)
         home = self._node_in(region) or next(iter(self._nodes))
         place = settled(data_dir) if data_dir else ""
-        self._group = Lazy(partial(open_group, self._nodes, home, name, place, merges))
+        self._group = Lazy(partial(open_group, self._nodes, home, name, place, merges, read_only))
         weakref.finalize(self, self._group.close)
 
+    @classmethod
+    def connect(
+        cls, daemons: str | Sequence[str], group: str, *, token: str = "", ca_file: str | os.PathLike[str] = ""
+    ) -> Self:
+        """Returns a database whose calls go to the daemons of a multi-primary group.
+
+        See `godwit.connect` for the arguments. The daemon chooses the node of each call.
+        """
+        db = cls.__new__(cls)
+        connect = connector(daemons, group, token, ca_file, "multi_primary")
+        db._nodes = {}
+        db._group = Lazy(lambda closing: Group(engine := connect(closing), engine.multi_master()))
+        weakref.finalize(db, db._group.close)
+        return db
+
     def __repr__(self) -> str:
+        if not self._nodes:
+            return "<godwit database of daemons>"
         return f"<godwit database of {len(self._nodes)} nodes: {', '.join(self._nodes)}>"
 
     def write(

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import json
+import os
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from .. import _native
 from .._names import group_name, note_urls, own_data_dir, url_of
+from ..errors import InvalidArgumentError
 from ..stores.replication._group import CALL_SECONDS
 from ._nodes import node_spec
 
@@ -26,13 +30,30 @@ MERGING: GroupSpec = {"conflict_resolution": "merge", "merger": "join"}
 
 
 def open_group(
-    nodes: dict[str, Any], home: str, name: str, data_dir: str, merges: bool, closing: ExitStack
+    nodes: dict[str, Any], home: str, name: str, data_dir: str, merges: bool, read_only: bool, closing: ExitStack
 ) -> Group:
-    how: GroupSpec = {"topology": "multi_primary"}
+    how: GroupSpec = {"topology": "multi_primary", "read_only": read_only}
     if merges:
         how.update(MERGING)
     engine = open_engine(nodes, home, name, data_dir, closing, how)
     return Group(engine, engine.multi_master())
+
+
+def connector(
+    daemons: str | Sequence[str], group: str, token: str, ca_file: str | os.PathLike[str], topology: str
+) -> Callable[[ExitStack], _native.ReplicatedStore]:
+    """Returns a function that connects to the daemons of a group, which must have `topology`."""
+    urls = [daemons] if isinstance(daemons, str) else list(daemons)
+    where: dict[str, Any] = {"daemons": urls, "group": group, "token": token, "ca_file": os.fspath(ca_file)}
+
+    def connect(closing: ExitStack) -> _native.ReplicatedStore:
+        engine = _native.ReplicatedStore.connect(**where, region="", call_timeout=CALL_SECONDS)
+        closing.callback(engine.close)
+        if (found := json.loads(engine.status())["topology"]) != topology:
+            raise InvalidArgumentError(f"the database needs the topology {topology}, not {found}")
+        return engine
+
+    return connect
 
 
 def open_engine(
@@ -45,10 +66,7 @@ def open_engine(
         replicas.append({"name": each, "region": each})
         replicas[-1].update(node_spec(node))
     urls = [url_of(replica) for replica in replicas]
-    name = name or group_name("nodes", urls, urls, data_dir)
     spec: GroupSpec = {
-        "name": name,
-        "data_dir": data_dir or own_data_dir(name, urls, closing),
         "region": home,
         "replicas": replicas,
         "health_check_interval": _PROBE_SECONDS,
@@ -56,7 +74,11 @@ def open_engine(
         "call_timeout": CALL_SECONDS,
     }
     spec.update(how)
+    if not spec["read_only"]:
+        spec["name"] = name or group_name("nodes", urls, urls, data_dir)
+        spec["data_dir"] = data_dir or own_data_dir(spec["name"], urls, closing)
     engine = _native.ReplicatedStore(spec)
     closing.callback(engine.close)
-    note_urls(spec["data_dir"], urls)
+    if not spec["read_only"]:
+        note_urls(spec["data_dir"], urls)
     return engine

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import weakref
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -13,7 +13,7 @@ from .._engine import Lazy, awaitable, interruptible
 from ..crdt import State
 from ..errors import GodwitError, InvalidArgumentError, NotFoundError
 from ..multi_primary._db import NodeStatus, status_of
-from ..multi_primary._group import MERGING, open_engine
+from ..multi_primary._group import MERGING, connector, open_engine
 from ..multi_primary._nodes import named
 from ..multi_primary._values import pack, unpack
 from ..stores._items import OWN_IDS, all_keys, check_id
@@ -35,7 +35,7 @@ class LeaderlessDB:
 
     `r + w` must exceed the number of nodes, so that a read sees every earlier write regardless of
     which nodes are unreachable. `allow_weak_quorum` lifts this requirement, and reads may then miss
-    writes. See `MultiMasterDB` for `nodes` and `merges`.
+    writes. See `MultiMasterDB` for `nodes`, `merges` and `read_only`.
 
     The database opens on first use or in a `with` statement. Pending replication is stored in
     `data_dir` and resumes at the next open. Processes on one machine can share the `data_dir`.
@@ -52,6 +52,7 @@ class LeaderlessDB:
         merges: bool = False,
         name: str = "",
         data_dir: str | os.PathLike[str] = "",
+        read_only: bool = False,
     ) -> None:
         self._nodes = named(nodes)
         self.r = _quorum("r", r, len(self._nodes))
@@ -62,10 +63,26 @@ class LeaderlessDB:
                 "exceed the number of nodes, unless allow_weak_quorum=True"
             )
         place = settled(data_dir) if data_dir else ""
-        self._engine = Lazy(partial(self._open, name, place, allow_weak_quorum, merges))
+        self._engine = Lazy(partial(self._open, name, place, allow_weak_quorum, merges, read_only))
         weakref.finalize(self, self._engine.close)
 
+    @classmethod
+    def connect(
+        cls, daemons: str | Sequence[str], group: str, *, token: str = "", ca_file: str | os.PathLike[str] = ""
+    ) -> Self:
+        """Returns a database whose calls go to the daemons of a leaderless group.
+
+        See `godwit.connect` for the arguments. The daemons' config sets the quorums.
+        """
+        db = cls.__new__(cls)
+        db._nodes = {}
+        db._engine = Lazy(connector(daemons, group, token, ca_file, "leaderless"))
+        weakref.finalize(db, db._engine.close)
+        return db
+
     def __repr__(self) -> str:
+        if not self._nodes:
+            return "<godwit database of daemons>"
         return f"<godwit database of {len(self._nodes)} nodes, r={self.r}, w={self.w}: {', '.join(self._nodes)}>"
 
     def write(self, key: str, value: Any) -> bool:
@@ -148,13 +165,14 @@ class LeaderlessDB:
         self.close()
 
     def _open(
-        self, name: str, data_dir: str, is_weak: bool, merges: bool, closing: ExitStack
+        self, name: str, data_dir: str, is_weak: bool, merges: bool, read_only: bool, closing: ExitStack
     ) -> ReplicatedStore:
         how: GroupSpec = {
             "topology": "leaderless",
             "write_quorum": self.w,
             "read_quorum": self.r,
             "allow_weak_quorum": is_weak,
+            "read_only": read_only,
         }
         if merges:
             how.update(MERGING)

@@ -33,8 +33,11 @@ Result<void> check_addressable(const std::string& key) {
 }
 
 Result<void> check_write(const std::string& key, const WriteParams& options) {
-  if (options.merge || options.time || options.replay)
-    return fail(Code::unsupported, "a group with a primary takes no `merge` and no `time`");
+  if (options.merge || options.time || options.replay || !options.region.empty()) {
+    return fail(
+        Error(Code::unsupported, "a group with a primary takes no `merge`, `time` or `region`")
+            .with_hint("omit the option, or use the multi_primary topology"));
+  }
   return check_addressable(key);
 }
 
@@ -63,6 +66,29 @@ Task<void> await_install(const Context& context, ReplicaSet& stores, Leader& lea
     co_return fail(Error(Code::unavailable, "the primary has failed, and the write may be lost")
                        .with(Outcome::unknown));
   co_return co_await await_install(context, stores, *next, key, next->last_visible().index, mode);
+}
+
+/// Returns true if the key of a put or a delete is in the state that `write` has aimed at.
+asio::awaitable<bool> has_result(const Context& context, Replica& primary,
+                                 const ClientWrite& write) {
+  const RowKey name{.key = write.key};
+  const Result<OptionalRow> row = co_await primary.catalog().find(context, name);
+  if (!row || !catalog::kind_of(write.key).is_user_data) co_return false;
+  if (!*row) co_return is_any<replica::Delete>(write.operation);
+  co_return write.content.has_body() && (*row)->body().id() == write.content.body().id();
+}
+
+/// Waits for the failover that follows a failed append at the primary of `leader`. Returns the next
+/// leader once the catalog shows the inherited entries, or else null.
+asio::awaitable<std::shared_ptr<Leader>> await_successor(const Context& context, ReplicaSet& stores,
+                                                         const Leader& leader) {
+  constexpr Duration kCommitPatience = std::chrono::seconds(5);
+  if (leader.is_alone() || leader.primary().is_available()) co_return nullptr;
+  std::shared_ptr<Leader> next = (co_await stores.leader(context)).value_or(nullptr);
+  if (!next || next.get() == &leader || !next->check_loss()) co_return nullptr;
+  const Context limited = context.with_timeout(kCommitPatience);
+  if (!co_await next->primary().replica()->sequencer().drain(limited)) co_return nullptr;
+  co_return next->has_committed() && next.get() == stores.current_leader() ? next : nullptr;
 }
 
 }  // namespace
@@ -239,7 +265,9 @@ Task<Receipt> PrimaryGroup::write(const Context& context, Leader& leader, const 
   outbox_->admit(subscriptions);
   const ClientWrite request{key, operation, options, content, subscriptions};
   Receipt receipt;
+  Position entry;
   const auto decision = [&](Draft& draft) -> Result<void> {
+    entry = from_message(draft.entry.position());
     GODWIT_TRY(receipt, decide(draft, request));
     if (amend) GODWIT_CHECK(amend(draft));
     const Result<void> admitted = leader.check_loss();
@@ -260,6 +288,22 @@ Task<Receipt> PrimaryGroup::write(const Context& context, Leader& leader, const 
       index.error().outcome() != Outcome::not_applied)
     events_.emit(
         {.type = EventType::insufficient_acks, .key = key, .message = index.error().message()});
+  // No SDK repeats the write of a library, which therefore learns its fate from the next primary.
+  const bool awaits_fate = !index && index.error().outcome() == Outcome::unknown &&
+                           options_.waits_for_installs && mode == stores_->policy().mode;
+  std::shared_ptr<Leader> next;
+  if (awaits_fate) next = co_await await_successor(context, *stores_, leader);
+  if (next) {
+    if (!replica().journal().received().contains(entry) && stream.is_unread()) {
+      auto again = co_await write(context, *next, key, operation, options, stream, amend);
+      if (again || again.error().outcome() != Outcome::not_applied) co_return again;
+    } else if (co_await has_result(context, replica(), request)) {
+      receipt.version.region = next->primary().options().replica.region;
+      GODWIT_CO_CHECK(
+          co_await await_install(context, *stores_, *next, key, next->last_visible().index, mode));
+      co_return receipt;
+    }
+  }
   if (!index && index.error().outcome() != Outcome::applied) co_return fail(index.error());
   if (Result<void> confirmed = co_await stores_->confirm(context, leader); !confirmed)
     co_return fail(std::move(confirmed).error().with(Outcome::unknown));

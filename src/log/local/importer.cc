@@ -39,6 +39,11 @@ std::map<std::string, std::string> first_names(const Omissions::Names& names) {
 
 }  // namespace
 
+Result<bool> has_adopted_all(const Rows& rows) {
+  GODWIT_TRY(const OptionalRow record, rows.find(kAdoption));
+  return record && record->value() == kLastCursor;
+}
+
 PlainListing::PlainListing(Store& store, const std::string& after, const std::string& prefix) {
   ListOptions range{.prefix = prefix, .start_after = after, .end_before = std::string(kOwnKeys)};
   range.left_out = [this](const std::string& key, std::string_view what) {

@@ -15,6 +15,9 @@
 // becomes a review item, so no object is ever destroyed unseen.
 namespace godwit::log {
 
+/// Returns true once every object from before the log has a row. Errors: those of `rows`.
+[[nodiscard]] Result<bool> has_adopted_all(const Rows& rows);
+
 /// Lists a store's objects after the key `after`, without godwit's own.
 class PlainListing final : public Listing {
  public:

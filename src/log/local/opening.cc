@@ -8,16 +8,6 @@
 namespace godwit::log {
 namespace {
 
-EpochEnds history_of(const Tail& tail) {
-  EpochEnds history(tail.checkpoint.history());
-  for (const format::Segment& segment : tail.segments) {
-    for (const format::Entry& entry : segment.entries()) {
-      if (entry.sequence() > tail.checkpoint.sequence()) history.extend(entry);
-    }
-  }
-  return history;
-}
-
 /// Returns the whole entries of `tail` whose sequence exceeds `applied`. The notes of the result
 /// say how far those are complete.
 Remainder entries_after(const Tail& tail, std::uint64_t applied) {
@@ -207,8 +197,6 @@ class Opening {
     }
     const bool is_kept = log.origin == CatalogOrigin::kept;
     context_.world().mark(is_kept ? "an opening keeps the catalog" : "an opening loads a catalog");
-    log.remainder =
-        entries_after(log.tail, is_kept ? known_.sequence : log.tail.checkpoint.sequence());
     // The catalog has applied only commits, except for the keys that it lists.
     std::set<std::string> unconfirmed = known_.unconfirmed;
     const std::uint64_t confirmed = state == CatalogState::contained ? known_.sequence : 0;
@@ -220,26 +208,10 @@ class Opening {
     }
     if (unconfirmed != known_.unconfirmed)
       GODWIT_CO_CHECK(co_await catalog_.set_unconfirmed(context_, unconfirmed));
-    GODWIT_CO_CHECK(co_await apply_complete_entries(log.remainder));
+    const std::uint64_t applied = is_kept ? known_.sequence : log.tail.checkpoint.sequence();
+    GODWIT_CO_TRY(log.remainder, co_await replay(context_, catalog_, log.tail, applied));
     GODWIT_CO_CHECK(co_await catalog_.set_user(context_, location(), log.run->id()));
     co_return log;
-  }
-
-  Task<void> apply_complete_entries(Remainder& rest) {
-    auto& buckets = *rest.notes.mutable_complete_buckets();
-    std::vector<const Committed*> entries;
-    for (Remainder::Piece& piece : rest.pieces) {
-      const format::Entry& entry = piece.committed.entry;
-      piece.is_applied =
-          entry.sequence() <= std::max(rest.notes.complete(), buckets[entry.bucket()]);
-      if (piece.is_applied) entries.push_back(&piece.committed);
-    }
-    const auto gap = std::ranges::find(rest.pieces, false, &Remainder::Piece::is_applied);
-    const auto passed = static_cast<std::size_t>(gap - rest.pieces.begin());
-    GODWIT_CO_CHECK(co_await catalog_.apply(context_, entries, std::span(entries).first(passed)));
-    rest.pieces.erase(rest.pieces.begin(), gap);
-    buckets.clear();  // The segments with these notes stay as long as their entries.
-    co_return Result<void>();
   }
 
   const Context& context_;
@@ -257,6 +229,35 @@ void add_written_keys(const format::Entry& entry, std::set<std::string>& keys) {
   for (const format::Row& row : entry.rows()) {
     if (row.table() == format::OBJECT || row.table() == format::VERSION) keys.insert(row.key());
   }
+}
+
+EpochEnds history_of(const Tail& tail, std::uint64_t last) {
+  EpochEnds history(tail.checkpoint.history());
+  for (const format::Segment& segment : tail.segments) {
+    for (const format::Entry& entry : segment.entries()) {
+      if (entry.sequence() > tail.checkpoint.sequence() && entry.sequence() <= last)
+        history.extend(entry);
+    }
+  }
+  return history;
+}
+
+Task<Remainder> replay(const Context& context, Catalog& catalog, const Tail& tail,
+                       std::uint64_t applied) {
+  Remainder rest = entries_after(tail, applied);
+  auto& buckets = *rest.notes.mutable_complete_buckets();
+  std::vector<const Committed*> entries;
+  for (Remainder::Piece& piece : rest.pieces) {
+    const format::Entry& entry = piece.committed.entry;
+    piece.is_applied = entry.sequence() <= std::max(rest.notes.complete(), buckets[entry.bucket()]);
+    if (piece.is_applied) entries.push_back(&piece.committed);
+  }
+  const auto gap = std::ranges::find(rest.pieces, false, &Remainder::Piece::is_applied);
+  const auto passed = static_cast<std::size_t>(gap - rest.pieces.begin());
+  GODWIT_CO_CHECK(co_await catalog.apply(context, entries, std::span(entries).first(passed)));
+  rest.pieces.erase(rest.pieces.begin(), gap);
+  buckets.clear();  // The segments with these notes stay as long as their entries.
+  co_return rest;
 }
 
 Task<OpenedLog> open_log(const Context& context, LogObjects& objects, Catalog& catalog,

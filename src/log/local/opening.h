@@ -35,6 +35,14 @@ struct Remainder {
   std::uint64_t last_sequence = 0;  ///< also counts an entry that lacks its last piece
 };
 
+/// Returns the history of `tail`, up to the entry with the sequence `last`.
+[[nodiscard]] EpochEnds history_of(const Tail& tail,
+                                   std::uint64_t last = std::numeric_limits<std::uint64_t>::max());
+
+/// Applies the complete entries of `tail` whose sequence exceeds `applied`. Errors: the catalog's.
+[[nodiscard]] Task<Remainder> replay(const Context& context, Catalog& catalog, const Tail& tail,
+                                     std::uint64_t applied);
+
 struct OpenedLog {
   std::unique_ptr<Run> run;
   CatalogOrigin origin = CatalogOrigin::loaded;

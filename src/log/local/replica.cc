@@ -74,10 +74,12 @@ Task<std::unique_ptr<Replica>> Replica::open(const Context& context, Resources r
   }
   GODWIT_CO_TRY(const std::optional<Marker> found,
                 co_await find_marker(context, resources, options));
+  replica::MarkerNames names{options.group, options.store};
+  if (!options.stored_group.empty())
+    names = {options.stored_group, found ? found->store : options.store};
   const Marker marker =
-      found.value_or(Marker{options.group, options.store, best_fencing(store.capabilities())});
-  GODWIT_CO_CHECK(replica::check_marker_names(store, {marker.group, marker.store},
-                                              {options.group, options.store}));
+      found.value_or(Marker{names.group, names.store, best_fencing(store.capabilities())});
+  GODWIT_CO_CHECK(replica::check_marker_names(store, {marker.group, marker.store}, names));
   if (marker.fencing == Fencing::seals && !store.capabilities().put_if_absent)
     co_return fail(Code::unsupported, "the store's log needs conditional writes, which are off");
 
@@ -129,7 +131,7 @@ Task<void> Replica::assemble(const Context& context, const OpenedLog& log) {
   importer_.emplace(
       world_,
       Importer::Parts{store, catalog_, *journal_, *sequencer_, *installer_, resources_.others},
-      Importer::Options{options_.group, options_.store, options_.installer.has_other_writers,
+      Importer::Options{marker_.group, options_.store, options_.installer.has_other_writers,
                         options_.installer.submits_changes, options_.on_delete});
   checkpointer_.emplace(
       world_,

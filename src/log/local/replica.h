@@ -31,6 +31,8 @@ struct ReplicaOptions {
   // A store that keeps its own log, and merges the changes of other stores, has these two fields.
   OtherStores* merged_stores = nullptr;  ///< supply bodies; must outlive the replica
   Decision amend = {};                   ///< see Sequencer::Options
+  /// If not empty, another program has given the group this name, and may have named the stores.
+  std::string stored_group = {};
 };
 
 /// Selects the row to read. Must be pure: it may run twice, on any thread.
@@ -69,7 +71,7 @@ class Replica {
 
   /// Returns the ID for a new body of `key`.
   [[nodiscard]] std::string new_id(const std::string& key) const {
-    return new_body_id(world_, options_.group, key);
+    return new_body_id(world_, marker_.group, key);
   }
   /// Calls Stager::stage, once the installer has caught up.
   [[nodiscard]] Task<StagedBody> stage(const Context& context, const Destination& to,

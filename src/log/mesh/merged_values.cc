@@ -8,12 +8,8 @@ namespace godwit::mesh {
 namespace {
 
 /// Returns one input, and sets its `info`. Errors: not_found if the version has been replaced.
-Task<MergeSide> read_side(const Context& context, log::Replica& replica, const Sibling& version,
-                          ObjectInfo& info) {
-  const log::RowFinder find = [&version](const log::Rows& rows) {
-    return find_row_of(rows, version);
-  };
-  GODWIT_CO_TRY(log::Replica::Object object, co_await replica.get(context, find));
+Task<MergeSide> read_side(const VersionOpener& open, const Sibling& version, ObjectInfo& info) {
+  GODWIT_CO_TRY(log::Replica::Object object, co_await open(version));
   GODWIT_CO_TRY(std::string body, co_await read_all(*object.content.body, kLargestMergeBody));
   info = std::move(object.content.info);
   MergeSide side{std::move(body), log::version_of(version.row, "")};
@@ -21,19 +17,18 @@ Task<MergeSide> read_side(const Context& context, log::Replica& replica, const S
   co_return record == info.metadata.user.end() ? side : as_merged(std::move(side), record->second);
 }
 
-Task<void> fold(const Context& context, log::Replica& replica, const AnnotatedMerger& merger,
-                MergedValue& merged) {
+Task<void> fold(const VersionOpener& open, const AnnotatedMerger& merger, MergedValue& merged) {
   const std::vector<Sibling>& versions = merged.state.versions;
   const auto is_large = [](const Sibling& each) {
     return log::size_of(each.row) > kLargestMergeBody;
   };
   if (versions.empty() || is_large(versions.front())) co_return Result<void>();
-  GODWIT_CO_TRY(merged.value, co_await read_side(context, replica, versions.front(), merged.info));
+  GODWIT_CO_TRY(merged.value, co_await read_side(open, versions.front(), merged.info));
   if (std::ranges::any_of(versions, is_large)) co_return Result<void>();
   MergeInput input{*merged.value, {}, merged.info.metadata.content_type};
   for (std::size_t i = versions.size() - 1; i > 0; --i) {
     ObjectInfo unused;
-    GODWIT_CO_TRY(input.theirs, co_await read_side(context, replica, versions[i], unused));
+    GODWIT_CO_TRY(input.theirs, co_await read_side(open, versions[i], unused));
     Result<MergeSide> both = merger(input);
     if (!both) co_return Result<void>();
     input.ours = *std::move(both);
@@ -45,12 +40,23 @@ Task<void> fold(const Context& context, log::Replica& replica, const AnnotatedMe
 
 }  // namespace
 
+Task<MergedValue> merge_versions(KeyVersions state, const VersionOpener& open,
+                                 const AnnotatedMerger& merger) {
+  MergedValue merged{std::move(state)};
+  GODWIT_CO_CHECK(co_await fold(open, merger, merged));
+  co_return merged;
+}
+
 Task<MergedValue> read_merged(const Context& context, MeshStore& store, const std::string& key,
                               const AnnotatedMerger& merger) {
+  const VersionOpener open = [&](const Sibling& version) {
+    return store.group()->replica().get(
+        context, [&version](const log::Rows& rows) { return find_row_of(rows, version); });
+  };
   while (true) {
     GODWIT_CO_TRY(KeyVersions state, co_await store.read(context, key));
     MergedValue merged{std::move(state)};
-    const Result<void> folded = co_await fold(context, store.group()->replica(), merger, merged);
+    const Result<void> folded = co_await fold(open, merger, merged);
     if (folded) co_return merged;
     GODWIT_CO_TRY(const KeyVersions now, co_await store.read(context, key));
     if (!is_news(now, merged.state)) co_return fail(folded.error());

@@ -18,6 +18,13 @@ struct MergedValue {
   bool has_all_versions = false;
 };
 
+/// Opens the whole body of a version. Errors: not_found if the version has been replaced.
+using VersionOpener = std::function<Task<log::Replica::Object>(const Sibling&)>;
+
+/// Merges the versions of `state`. Errors: those of `open`.
+[[nodiscard]] Task<MergedValue> merge_versions(KeyVersions state, const VersionOpener& open,
+                                               const AnnotatedMerger& merger);
+
 /// Reads and merges the versions of `key` at `store`. Errors: those of log::Replica::get.
 [[nodiscard]] Task<MergedValue> read_merged(const Context& context, MeshStore& store,
                                             const std::string& key, const AnnotatedMerger& merger);

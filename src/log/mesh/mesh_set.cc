@@ -34,6 +34,8 @@ Task<void> MeshSet::start(const Context& context) {
       co_await changed_.wait_until(context, [&] { return has_tried_all() || has_store(); }));
   std::ignore = co_await changed_.wait_until(context.with_timeout(kOpeningPatience), has_tried_all);
   if (!has_store()) co_return fail(*stores_.front().fault());
+  awaits_openings_ = false;
+  update();
   // A short job should see the writes of the earlier jobs, whichever stores those have reached.
   std::ignore = co_await changed_.wait_until(context.with_timeout(2s), [this] {
     return network_ || std::ranges::all_of(pullers_, [](const Puller& puller) {
@@ -150,8 +152,10 @@ void MeshSet::update() {
       const bool has_read = puller.read_all_at() >= store.doubted_since();
       read += has_read ? 1 : 0;
       voters += has_read && puller.has_read_voter() ? 1 : 0;
-      has_read_reachable &=
-          has_read || !(puller.source().is_available() || puller.source().is_opening());
+      const Peer& source = puller.source();
+      // A hung store of this process never ends its opening.
+      const bool is_awaited = source.is_opening() && (awaits_openings_ || !find(source.name()));
+      has_read_reachable &= has_read || !(source.is_available() || is_awaited);
     }
     if (read == others) store.rules().knows_own_writes = true;
     if (read == others || voters >= witnesses) store.grant_vote();

@@ -100,6 +100,7 @@ class MeshSet {
   std::list<RemoteStore> former_remote_;  ///< may still be in use by a call
   std::list<Puller> pullers_;
   std::list<Puller> former_pullers_;
+  bool awaits_openings_ = true;
   ConditionVariable changed_;
   CancelSource stop_;
   const Context background_ = Context(world_).with_cancel(stop_.token());

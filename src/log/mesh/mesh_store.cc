@@ -33,6 +33,12 @@ Task<std::string> checksums_of(Task<GetResult> opening) {
 
 }  // namespace
 
+Result<bool> is_complete(const log::Rows& rows) {
+  GODWIT_TRY(const log::OptionalRow row, rows.find(kProgressKey));
+  GODWIT_TRY(const Progress progress, codec::decode<Progress>(row ? row->value() : ""));
+  return progress.may_vote;
+}
+
 /// Supplies the bodies that the store lacks.
 class MeshStore::Others final : public log::OtherStores {
  public:

@@ -17,6 +17,9 @@ struct Progress {
   bool operator==(const Progress&) const = default;
 };
 
+/// Returns true if the store of `rows` has read the other stores. Errors: those of `rows`.
+[[nodiscard]] Result<bool> is_complete(const log::Rows& rows);
+
 /// A store of this process: a group of one store, which opens as soon as possible, and which
 /// exchanges its changes with other stores. Errors and thread safety: as for Peer.
 class MeshStore final : public Peer {

@@ -31,7 +31,8 @@ asio::awaitable<void> Puller::run(Context until_closed) {
     for (Duration pause{}; context.check();) {
       const bool was_away = !source_.is_available();
       const Result<void> pulled = co_await pull(context, merges);
-      if (!was_away) failures_.report({"read the changes", source_.name()}, pulled);
+      if (!was_away && !source_.is_paused())
+        failures_.report({"read the changes", source_.name()}, pulled);
       pause = pulled ? Duration() : std::clamp<Duration>(2 * pause, 20ms, kMaxPause);
       const auto has_returned = [&] { return was_away && source_.is_available(); };
       if (!pulled)

@@ -74,6 +74,15 @@ bool needs_review(const std::string& key) {
   return catalog::kind_of(key).is_user_data && !key.ends_with('/');
 }
 
+/// A write that has been repeated at another store is concurrent with its first attempt.
+bool has_same_content(const Row& one, const Row& other) {
+  const std::string& etag = one.attributes().etag();
+  return !etag.empty() && etag == other.attributes().etag() &&
+         one.body().block_checksums() == other.body().block_checksums() &&
+         one.body().adopted_etag().empty() &&
+         log::metadata_of(one.attributes()) == log::metadata_of(other.attributes());
+}
+
 /// Gives the change `row` of the entry its dot. That write replaces every version of the key.
 Result<KeyVersions> record_write(Draft& draft, const Rules& rules, Row& row, const Intent& intent,
                                  bool is_inferred) {
@@ -96,7 +105,8 @@ Result<KeyVersions> record_write(Draft& draft, const Rules& rules, Row& row, con
   for (const Sibling& loser : losers_of(old)) {
     GODWIT_TRY(const bool was_hidden, erase_if_present(draft, loser_key(format::SIBLING, loser)));
     // The merger may have rejected this version, so that no client has seen it.
-    if (was_hidden && !intent.includes_siblings && needs_review(old.key))
+    if (was_hidden && !intent.includes_siblings && needs_review(old.key) &&
+        !has_same_content(loser.row, old.versions.front().row))
       draft.put(log::review_item(loser.row));
   }
   GODWIT_CHECK(save(draft, next));
@@ -139,10 +149,14 @@ Result<void> track_dropped_items(Draft& draft) {
 }
 
 /// Gives `version` the row for its new place among the key's versions.
-Result<void> place(Draft& draft, const Rules& rules, const Sibling& version, bool is_current) {
+Result<void> place(Draft& draft, const Rules& rules, const Sibling& version,
+                   const Sibling& current) {
+  const bool is_current = version.dot == current.dot;
   // A version can return after its tombstone has been dropped, and a body is in at most one row.
   const RowKey kept = RowKey::of(log::retained(version.row, draft.time()));
-  const bool is_reviewed = rules.policy != ConflictPolicy::merge && needs_review(version.row.key());
+  const bool is_conflict =
+      needs_review(version.row.key()) && !has_same_content(version.row, current.row);
+  const bool is_reviewed = rules.policy != ConflictPolicy::merge && is_conflict;
   for (const RowKey& key :
        {loser_key(format::REVIEW, version), loser_key(format::SIBLING, version), kept}) {
     GODWIT_TRY(const OptionalRow row, draft.rows.find(key));
@@ -154,7 +168,7 @@ Result<void> place(Draft& draft, const Rules& rules, const Sibling& version, boo
     Row loser = log::review_item(version.row);
     if (!is_reviewed) loser.set_table(format::SIBLING);
     draft.put(std::move(loser));
-    if (needs_review(version.row.key())) draft.entry.set_ends_conflict(true);
+    if (is_conflict) draft.entry.set_ends_conflict(true);
   }
   return {};
 }
@@ -256,7 +270,7 @@ Result<void> decide_merge(Draft& draft, const Rules& rules, const KeyVersions& o
     if (is_new) version.row.set_is_body_optional(fetched.missing.contains(id));
     const bool is_current = &version == &next.versions.front();
     if (is_new || is_current != (version.dot == old.versions.front().dot))
-      GODWIT_CHECK(place(draft, rules, version, is_current));
+      GODWIT_CHECK(place(draft, rules, version, next.versions.front()));
   }
   for (const Sibling& loser : losers_of(old)) {
     if (!next.lists(loser.dot))

@@ -85,6 +85,8 @@ Task<void> NodeSet::add(const Context& context, const Setup& store) {
   Member& member = members_.emplace_back(
       world_, *this, Replica::Resources{store.store, store.database, failures_}, store.options);
   member.has_seat = false;
+  // The catalog of an earlier store of that name says nothing about this one.
+  member.close_soon(Member::Sequel::refill);
   loops_.spawn(member.run(background_));
   co_return Result<void>();
 }

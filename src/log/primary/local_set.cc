@@ -33,6 +33,17 @@ void describe_loss(const Succession& plan, const Leader* leader, const Peer& suc
   }
 }
 
+/// Adds the first error of `stores` to the error of `plan`, if any.
+Result<Succession> with_fault(Result<Succession> plan, const std::list<Member>& stores) {
+  const auto failed = std::ranges::find_if(stores, &Member::fault);
+  if (plan || failed == stores.end()) return plan;
+  const Error& error = plan.error();
+  return fail(Error(error.code(), fmt::format("{}: '{}': {}", error.message(), failed->name(),
+                                              failed->fault()->message()))
+                  .with(error.outcome())
+                  .with_hint(error.hint()));
+}
+
 }  // namespace
 
 Task<void> LocalSet::start(const Context& context) {
@@ -526,7 +537,7 @@ Task<Succession> LocalSet::succeed(const Context& context, Reason reason, Planne
     if (store.is_reached && store.complete > replica().journal().complete())
       local_ = find(store.name).value();
   }
-  GODWIT_CO_TRY(Succession plan, planner(stores));
+  GODWIT_CO_TRY(Succession plan, with_fault(planner(stores), members_));
   const bool fails_over_at_start = reason == Reason::start && plan.wanted != plan.former;
   if (fails_over_at_start && options_.may_move)
     GODWIT_CO_CHECK(co_await options_.may_move(context, plan.former, plan.wanted, move));

@@ -84,7 +84,13 @@ Task<void> ReplicaSet::open_members(const Context& context) {
       if (&other != local_ && other.fault() != nullptr)
         failures_.report({"open the store", other.name()}, Result<void>(fail(*other.fault())));
     }
-    co_return fail(*local_->fault());
+    Error fault = *local_->fault();
+    MountPoint* const mount = local_->store().mount_point();
+    if (mount != nullptr && !co_await mount->name(context)) {
+      fault = std::move(fault).with_hint(
+          "mount the disk or restore the directory, or else start with a new data_dir");
+    }
+    co_return fail(std::move(fault));
   }
   if (!local_->is_open()) local_ = &*std::ranges::find_if(members_, &Member::is_open);
   co_return Result<void>();
@@ -371,7 +377,13 @@ asio::awaitable<void> ReplicaSet::drain(const Context& context) {
   if (leader->check_targets(policy().mode))
     std::ignore = co_await replica().sequencer().drain(context);
   // The status shows what remains.
-  for (Peer* const store : peers()) std::ignore = co_await catch_up(context, *store);
+  for (Peer* const store : peers()) {
+    // A store that throttles fails its health checks, but has only asked for a later attempt.
+    const Context patient = context.with_timeout(store->options().sync_timeout);
+    while (!co_await catch_up(context, *store) && store->fault() != nullptr &&
+           store->fault()->code() == Code::throttled && co_await patient.sleep(100ms)) {
+    }
+  }
 }
 
 asio::awaitable<void> ReplicaSet::close(const Context& context) {

@@ -110,12 +110,17 @@ Result<void> Voters::check(Mode mode) const {
   const bool will_change = !is_stronger(mode, policy_.mode) && policy_.has_members() &&
                            wanted_members() != memberships.back().members;
   if (promising >= need.count || will_change) return {};
-  return fail(
-      Error(Code::unavailable,
-            fmt::format("the write needs {} in sync, but only {} can be reached",
-                        need.count == 1 ? "a target" : fmt::format("{} targets", need.count),
-                        promising))
-          .with(Outcome::not_applied));
+  std::string message =
+      fmt::format("the write needs {} in sync, but only {} can be reached",
+                  need.count == 1 ? "a target" : fmt::format("{} targets", need.count), promising);
+  const std::vector<Feed*> targets = expected();
+  const auto failed = std::ranges::find_if(
+      targets, [](const Feed* feed) { return feed->target().fault() != nullptr; });
+  if (failed != targets.end()) {
+    const Peer& target = (*failed)->target();
+    message += fmt::format("; '{}': {}", target.name(), target.fault()->message());
+  }
+  return fail(Error(Code::unavailable, std::move(message)).with(Outcome::not_applied));
 }
 
 Names Voters::wanted_members() const {

@@ -30,6 +30,7 @@ Task<Tail> LogReader::read(const Context& context) {
     GODWIT_CO_TRY(const bool is_current, co_await objects_.exists(context, key));
     if (!is_current) {
       checkpoint_.reset();
+      found_.clear();
       continue;
     }
     Walk result = walk();

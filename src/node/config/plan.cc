@@ -294,10 +294,6 @@ Result<void> check_with_primary(const GroupConfig& config) {
 
 /// Checks that the stores can be read without a catalog and without a lock.
 Result<void> check_read_only(const GroupConfig& config) {
-  if (config.topology != Topology::primary_replica) {
-    return invalid_setting("read_only", "applies only to a group with a primary",
-                           "connect to a daemon instead");
-  }
   for (const StoreConfig& store : config.stores) {
     if (store.node.empty() && !store.url.starts_with("rocksdb:")) continue;
     return invalid_value(field_of(config, store),

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "log/decide/attributes.h"
 #include "node/core/read_sources.h"
 #include "node/session/objects.h"
 #include "replica/format/stamp.h"
@@ -36,7 +37,10 @@ Task<std::vector<ListEntry>> first_page_at(const Context& context, ReadSources& 
                                            ReadSource& source, ListOptions keys) {
   const auto is_own = [](const ListEntry& entry) { return entry.key.starts_with(kOwnKeys); };
   std::vector<ListEntry> page;
-  while (page.empty()) {
+  if (source.log) {
+    GODWIT_CO_TRY(page, co_await list_page(context, *source.log, *source.store, keys));
+  }
+  while (page.empty() && !source.log) {
     const std::unique_ptr<Listing> listing = source.store->list(keys);
     Result<std::vector<ListEntry>> listed = co_await listing->next(context);
     if (!listed && listed.error().code() == Code::not_found)  // the whole store is missing
@@ -64,6 +68,18 @@ Task<T> with_failure_report(World& world, ReadSources& sources, ReadSource& sour
     sources.report_failure(source, error);
   }
   co_return result;
+}
+
+/// Fails if only the gateway can decrypt the object.
+Result<void> check_not_encrypted(const ReadSource& source, const ObjectInfo& info) {
+  if (!info.metadata.user.contains(transfer::kEnvelopeMetadata)) return {};
+  return fail(Error(Code::unsupported, "the object has server-side encryption")
+                  .at(location_of(*source.store, "get", info.key))
+                  .with_hint("read it through the S3 endpoint"));
+}
+
+std::unexpected<Error> lacks_version(const ReadSource& source) {
+  return fail(Code::unavailable, fmt::format("'{}' lacks the version `at_least`", source.name));
 }
 
 /// A body with the scope that cancels its reads.
@@ -164,7 +180,11 @@ Task<ReadOnlyStore::Found> ReadOnlyStore::find(const Context& context, const Ord
   GODWIT_CO_CHECK(check_user_key(request.key));
   const MonoTime start = world().mono_now();
   const auto read = [&](const Context& own, ReadSource& at) { return find_at(own, at, request); };
-  Result<Found> found = co_await read_first<Found>(context, order, request.options, read);
+  const MeshReader* const mesh = sources_->mesh();
+  const bool needs_quorum = mesh != nullptr && mesh->quorum() > 1 && request.options.from.empty();
+  auto first = needs_quorum ? find_in_logs(context, order, mesh->quorum(), request)
+                            : read_first<Found>(context, order, request.options, read);
+  Result<Found> found = co_await std::move(first);
   const auto primary = std::ranges::find_if(order, [this](const ReadSource* source) {
     return sources_->is_primary(*source) && source->health;
   });
@@ -179,24 +199,50 @@ Task<ReadOnlyStore::Found> ReadOnlyStore::find(const Context& context, const Ord
   co_return found;
 }
 
+/// Asks `quorum` of `stores`. Only a leaderless group has a quorum above 1.
+Task<ReadOnlyStore::Found> ReadOnlyStore::find_in_logs(const Context& context, Order stores,
+                                                       std::size_t quorum, Request& request) {
+  ReadSource& source = *stores.front();
+  std::vector<log::ReadOnlyReplica*> logs;
+  for (const ReadSource* const each : stores) {
+    if (each->log) logs.push_back(each->log.get());
+  }
+  const MeshReader* const mesh = sources_->mesh();
+  if (request.options.at_least && quorum == 1)
+    GODWIT_CO_CHECK(co_await source.log->catch_up(context));
+  auto reading = mesh != nullptr && mesh->needs_versions()
+                     ? mesh->read(context, logs, quorum, request.key, request.get)
+                     : source.log->read(context, request.key, request.get);
+  Result<log::Replica::Object> got = co_await std::move(reading);
+  if (!got && got.error().code() == Code::not_found) {
+    if (request.options.at_least) co_return lacks_version(source);
+    if (quorum == 1) GODWIT_CO_CHECK(co_await sources_->check_complete(context, source));
+    request.lacking = &source;
+  }
+  GODWIT_CO_TRY(log::Replica::Object object, std::move(got));
+  ObjectInfo& info = object.content.info;
+  GODWIT_CO_CHECK(check_not_encrypted(source, info));
+  if (!object.row.has_body()) object.row.set_time(HybridTime::at(info.modified).value);
+  Version version = log::version_of(object.row, sources_->primary_region());
+  // The writer may have another name for the region.
+  if (request.options.at_least && version.time < request.options.at_least->time)
+    co_return lacks_version(source);
+  co_return Found{{std::move(info), std::move(version), source.name},
+                  std::move(object.content.body)};
+}
+
 Task<ReadOnlyStore::Found> ReadOnlyStore::find_at(const Context& context, ReadSource& source,
                                                   Request& request) {
-  const auto too_old = [&source] {
-    return fail(Code::unavailable, fmt::format("'{}' lacks the version `at_least`", source.name));
-  };
+  if (source.log) co_return co_await find_in_logs(context, Order(1, &source), 1, request);
   Result<GetResult> got = co_await get_or_head(context, *source.store, request.key, request.get);
   if (!got && got.error().code() == Code::not_found) {
-    if (request.options.at_least) co_return too_old();
+    if (request.options.at_least) co_return lacks_version(source);
     GODWIT_CO_CHECK(co_await sources_->check_complete(context, source));
     request.lacking = &source;
   }
   GODWIT_CO_TRY(GetResult object, std::move(got));
   ObjectInfo& info = object.info;
-  if (info.metadata.user.contains(transfer::kEnvelopeMetadata)) {
-    co_return fail(Error(Code::unsupported, "the object has server-side encryption")
-                       .at(location_of(*source.store, "get", request.key))
-                       .with_hint("read it through the S3 endpoint"));
-  }
+  GODWIT_CO_CHECK(check_not_encrypted(source, info));
   const replica::Owner owner{.group = sources_->group(), .key = request.key};
   Version version{.time = HybridTime::at(info.modified), .region = source.region};
   if (const auto stamp = replica::stamp_of(info.metadata, owner)) {
@@ -219,7 +265,7 @@ Task<ReadOnlyStore::Found> ReadOnlyStore::find_at(const Context& context, ReadSo
     }
     replica::set_public_attributes(info, row);
   }
-  if (version < request.options.at_least) co_return too_old();
+  if (version < request.options.at_least) co_return lacks_version(source);
   info.metadata = replica::without_stamp(std::move(info.metadata));
   co_return Found{{std::move(info), std::move(version), source.name}, std::move(object.body)};
 }

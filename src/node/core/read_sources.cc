@@ -6,6 +6,10 @@
 #include <tuple>
 #include <utility>
 
+#include "log/mesh/mesh_store.h"
+#include "node/config/plan.h"
+#include "world/test_hooks.h"
+
 namespace godwit::node {
 namespace {
 
@@ -13,11 +17,17 @@ namespace {
 constexpr Duration kMarkerRetryInterval = std::chrono::seconds(2);
 /// Limits `health_check_interval`, because only the markers reveal a new primary.
 constexpr Duration kMaxMarkerInterval = std::chrono::seconds(30);
+/// A store is behind if its last entry is so much older than another store's.
+constexpr Duration kMaxEntryLag = 2 * kMaxMarkerInterval;
 
 }  // namespace
 
 ReadSources::ReadSources(World& world, const GroupConfig& config, LogSink& log)
-    : world_(world), config_(config), log_(log), watches_(world.executor()) {}
+    : world_(world),
+      config_(config),
+      log_(log),
+      reads_logs_(read_test_hook(world, TestHook::core) == "log"),
+      watches_(world.executor()) {}
 
 void ReadSources::add(const std::string& name, std::unique_ptr<Store> store) {
   GODWIT_ASSERT(watches_.running() == 0);
@@ -25,11 +35,32 @@ void ReadSources::add(const std::string& name, std::unique_ptr<Store> store) {
 }
 
 Task<void> ReadSources::start(const Context& context) {
-  for (ReadSource& source : sources_) watches_.spawn(check_health(context, source));
-  co_await watches_.join();
-  GODWIT_CO_CHECK(same_group_);
-  for (ReadSource& source : sources_) watches_.spawn(watch(context, source));
-  co_return Result<void>();
+  if (config_.topology != Topology::primary_replica) {
+    if (!reads_logs_) {
+      co_return invalid_setting("read_only", "applies only to a group with a primary",
+                                "connect to a daemon instead");
+    }
+    GODWIT_CO_TRY(mesh_, MeshReader::of(config_));
+  }
+  unchecked_ = sources_.size();
+  for (ReadSource& source : sources_) watches_.spawn(check_first(context, source));
+  // A large log takes long to load, but a slow store must not hold up the others.
+  GODWIT_CO_CHECK(co_await checked_.wait_until(context, [this] {
+    return unchecked_ == 0 || std::ranges::any_of(sources_, [](const ReadSource& source) {
+             return source.facts.has_value();
+           });
+  }));
+  const Context patient =
+      reads_logs_ ? context.with_timeout(config_.health_check_timeout) : context;
+  std::ignore = co_await checked_.wait_until(patient, [this] { return unchecked_ == 0; });
+  co_return same_group_;
+}
+
+asio::awaitable<void> ReadSources::check_first(Context context, ReadSource& source) {
+  co_await check_health(context, source);
+  --unchecked_;
+  checked_.notify_all();
+  co_await watch(context, source);
 }
 
 Task<void> ReadSources::close() {
@@ -55,7 +86,15 @@ asio::awaitable<void> ReadSources::watch(Context context, ReadSource& source) {
 }
 
 Task<void> ReadSources::read_marker(const Context& context, ReadSource& source) {
-  GODWIT_CO_TRY(auto marker, co_await replica::read_marker(context, *source.store));
+  std::optional<replica::MarkerContents> marker;
+  Result<std::optional<log::Marker>> of_log = fail(Code::unsupported, "the store has no log");
+  if (reads_logs_) of_log = co_await log::read_marker(context, *source.store);
+  if (!of_log && of_log.error().code() == Code::unsupported) {
+    GODWIT_CO_TRY(marker, co_await replica::read_marker(context, *source.store));
+  } else {
+    GODWIT_CO_CHECK(of_log);
+    if (*of_log) marker.emplace().names = {(*of_log)->group, (*of_log)->store};
+  }
   source.marker.reset();
   const auto unusable = [&source](const std::string& cause, const char* hint) {
     return fail(Error(Code::unavailable, cause)
@@ -73,16 +112,31 @@ Task<void> ReadSources::read_marker(const Context& context, ReadSource& source) 
     co_return unusable(cause, "check its URL");
   }
   source.marker = std::move(marker);
+  if (of_log && !source.log)
+    source.log = std::make_unique<log::ReadOnlyReplica>(world_, *source.store, **of_log);
   co_return Result<void>();
+}
+
+Result<void> ReadSources::update_facts(ReadSource& source) const {
+  if (!source.log->has_rows()) return {};
+  GODWIT_TRY(LogFacts facts, facts_of(*source.log));
+  if (mesh_) {
+    GODWIT_TRY(facts.is_complete, mesh::is_complete(source.log->rows()));
+  }
+  source.facts = std::move(facts);
+  return {};
 }
 
 asio::awaitable<void> ReadSources::check_health(const Context& context, ReadSource& source) {
   const Context bounded = context.with_timeout(config_.health_check_timeout);
   const MonoTime start = world_.mono_now();
-  const Result<void> read = co_await read_marker(bounded, source);
+  Result<void> read = co_await read_marker(bounded, source);
+  const Duration round_trip = world_.mono_now() - start;
+  if (read && source.log) read = co_await source.log->catch_up(context);
+  if (read && source.log) read = update_facts(source);
   if (!context.check()) co_return;
   if (!read) co_return report_failure(source, read.error());
-  source.read_time.add(world_.mono_now() - start);
+  source.read_time.add(round_trip);
   if (!std::exchange(source.health, {}) && log_.wants(LogLevel::info))
     log_.write(LogLevel::info, "a store serves reads again", {{"at", source.name}});
 }
@@ -109,15 +163,41 @@ const GroupState* ReadSources::newest_state() const {
   return newest;
 }
 
+/// Returns null if no log has been read, or the group has no primary.
+const LogFacts* ReadSources::newest_facts() const {
+  const LogFacts* newest = nullptr;
+  for (const ReadSource& source : sources_) {
+    if (mesh_ || !source.marker || !source.facts) continue;
+    if (newest == nullptr || source.facts->end > newest->end) newest = &*source.facts;
+  }
+  return newest;
+}
+
 bool ReadSources::is_primary(const ReadSource& source) const {
+  if (mesh_) return false;
+  if (const LogFacts* const facts = newest_facts(); facts != nullptr && !facts->primary.empty())
+    return (source.marker ? source.marker->names.store : source.name) == facts->primary;
   const GroupState* const state = newest_state();
   if (state == nullptr) return source.name == config_.configured_primary;
   return (source.marker ? source.marker->names.store : source.name) == state->primary;
 }
 
+std::string ReadSources::primary_region() const {
+  const auto primary =
+      std::ranges::find_if(sources_, std::bind_front(&ReadSources::is_primary, this));
+  return primary == sources_.end() ? "" : primary->region;
+}
+
 /// Returns `joining` for an incomplete store, and `behind` for any other that is not in sync.
 Standing ReadSources::standing_of(const ReadSource& source) const {
   if (!source.marker) return Standing::joining;
+  if (source.log) {
+    if (!source.facts || !source.facts->is_complete) return Standing::joining;
+    const LogFacts* const newest = newest_facts();
+    const bool is_behind = newest != nullptr && (source.facts->moves < newest->moves ||
+                                                 source.facts->time + kMaxEntryLag < newest->time);
+    return is_behind ? Standing::behind : Standing::in_sync;
+  }
   const GroupState* const state = newest_state();
   if (state == nullptr) return Standing::in_sync;
   const auto& [names, note] = *source.marker;
@@ -126,7 +206,9 @@ Standing ReadSources::standing_of(const ReadSource& source) const {
 }
 
 Task<void> ReadSources::check_complete(const Context& context, ReadSource& source) {
-  GODWIT_CO_CHECK(co_await read_marker(context, source));
+  // A caller has just read the log, which an emptied store does not have.
+  if (source.log) GODWIT_CO_CHECK(update_facts(source));
+  if (!source.log) GODWIT_CO_CHECK(co_await read_marker(context, source));
   if (standing_of(source) != Standing::joining) co_return Result<void>();
   co_return fail(Code::unavailable, fmt::format("'{}' has no complete copy yet", source.name));
 }
@@ -157,7 +239,7 @@ Result<ReadSources::Order> ReadSources::order(const ReadOptions& options) {
     bool is_preferred = true;
     if (prefers_targets) is_preferred = !is_primary(*source);
     if (preference == ReadPreference::primary) is_preferred = is_primary(*source);
-    if (preference == ReadPreference::nearest) is_preferred = source->region == region;
+    if (preference == ReadPreference::nearest || mesh_) is_preferred = source->region == region;
     return std::tuple(!source->health, standing_of(*source) != Standing::in_sync, !is_preferred,
                       prefers_targets ? Duration() : source->read_time.value);
   };
@@ -169,6 +251,11 @@ Result<ReadSources::Order> ReadSources::order(const ReadOptions& options) {
 
 GroupStatus ReadSources::status() const {
   GroupStatus status{.name = group_, .at = world_.wall_now()};
+  status.topology = config_.topology;
+  if (const LogFacts* const facts = newest_facts()) {
+    status.primary = facts->primary;
+    status.epoch = facts->moves + 1;
+  }
   if (const GroupState* const state = newest_state()) {
     status.primary = state->primary;  // stays if the config omits that store
     status.epoch = state->epoch;

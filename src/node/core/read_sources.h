@@ -8,6 +8,7 @@
 #include "godwit/operations.h"
 #include "group/member.h"
 #include "node/config/group_config.h"
+#include "node/log_core/log_source.h"
 #include "primary/routing/hedged_read.h"
 #include "replica/trust/marker_note.h"
 #include "world/condition.h"
@@ -23,6 +24,8 @@ struct ReadSource {
   std::optional<replica::MarkerContents> marker = {};  ///< as last read; only of this group
   Result<void> health = {};  ///< the last failure, until a health check succeeds
   MovingAverage read_time = {};
+  std::unique_ptr<log::ReadOnlyReplica> log = {};  ///< null unless the store has had a log
+  std::optional<LogFacts> facts = {};              ///< absent until `log` has been read
 };
 
 /// Learns the roles of a group's stores from their markers, and orders the stores for each read.
@@ -36,8 +39,8 @@ class ReadSources {
 
   /// Adds the store that the config calls `name`. REQUIRES: `start` has not been called.
   void add(const std::string& name, std::unique_ptr<Store> store);
-  /// Reads all markers, and keeps reading them in the background until `context` is cancelled.
-  /// Errors: invalid_argument if the stores belong to different groups.
+  /// Reads all markers and logs, and keeps reading them in the background until `context` is
+  /// cancelled. Errors: invalid_argument if the stores belong to different groups.
   [[nodiscard]] Task<void> start(const Context& context);
   /// Closes the stores. REQUIRES: the context of `start` is cancelled, and no read is in flight.
   [[nodiscard]] Task<void> close();
@@ -52,6 +55,13 @@ class ReadSources {
   /// Moves `source` to the end of each order until its next health check succeeds.
   void report_failure(ReadSource& source, const Error& error);
 
+  /// Returns "" if the config omits the primary.
+  [[nodiscard]] std::string primary_region() const;
+  /// Returns null if the group has a primary.
+  [[nodiscard]] const MeshReader* mesh() const { return mesh_ ? &*mesh_ : nullptr; }
+  /// Takes the facts from the log of `source`, as far as that log has been read.
+  [[nodiscard]] Result<void> update_facts(ReadSource& source) const;
+
   [[nodiscard]] const std::string& group() const { return group_; }
   [[nodiscard]] GroupStatus status() const;
   [[nodiscard]] primary::HedgeCounts& hedges() { return hedges_; }
@@ -59,18 +69,24 @@ class ReadSources {
  private:
   [[nodiscard]] Task<void> read_marker(const Context& context, ReadSource& source);
   [[nodiscard]] asio::awaitable<void> check_health(const Context& context, ReadSource& source);
+  [[nodiscard]] asio::awaitable<void> check_first(Context context, ReadSource& source);
   [[nodiscard]] asio::awaitable<void> watch(Context context, ReadSource& source);
   [[nodiscard]] const GroupState* newest_state() const;
+  [[nodiscard]] const LogFacts* newest_facts() const;
   [[nodiscard]] Standing standing_of(const ReadSource& source) const;
 
   World& world_;
   const GroupConfig& config_;
   LogSink& log_;
+  const bool reads_logs_;
+  std::optional<MeshReader> mesh_;
   std::deque<ReadSource> sources_;
   std::string group_;        ///< from the first marker that was read
   Result<void> same_group_;  ///< fails once a marker has named another group
   std::size_t turn_ = 0;     ///< for round-robin among the targets
   primary::HedgeCounts hedges_;
+  std::size_t unchecked_ = 0;  ///< stores whose first check has not ended
+  ConditionVariable checked_;
   ConditionVariable failed_;
   TaskGroup watches_;
 };

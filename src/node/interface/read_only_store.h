@@ -67,6 +67,8 @@ class ReadOnlyStore {
                                    const ReadOptions& options, Read read);
   [[nodiscard]] Task<Found> find(const Context& context, const Order& order, Request& request);
   [[nodiscard]] Task<Found> find_at(const Context& context, ReadSource& source, Request& request);
+  [[nodiscard]] Task<Found> find_in_logs(const Context& context, Order stores, std::size_t quorum,
+                                         Request& request);
 
   Engine& engine_;
   const GroupConfig config_;

@@ -177,6 +177,9 @@ class LogArchive final : public Archive {
     if (!row && !is_refused) co_return fail(Code::not_found, "no review item has the ID " + id);
     if (is_refused && action == ReviewAction::retry) {
       refusing->installer().schedule(item.key);
+      // The list shows whether the key is refused again.
+      const Context limited = context.with_timeout(std::chrono::seconds(5));
+      std::ignore = co_await refusing->installer().wait_until_done(limited, item.key);
       co_return Result<void>();
     }
     if (id.starts_with("removal/") && action == ReviewAction::drop)
@@ -232,6 +235,11 @@ class LogArchive final : public Archive {
       const bool is_known =
           options.at ? current_at(history, *options.at) != nullptr
                      : std::ranges::count(history, options.version, &ObjectVersion::id) > 0;
+      if (!is_known && kept == Duration()) {
+        co_return fail(Error(Code::unsupported, "the group keeps no older versions")
+                           .with_hint("set keep_versions = \"30d\"; only versions replaced after "
+                                      "that are kept"));
+      }
       if (!is_known && !options.remove_newer) {
         co_return fail(Error(Code::not_found, fmt::format("'{}' has no such version", options.key))
                            .with(Reason::no_such_version));
@@ -239,6 +247,8 @@ class LogArchive final : public Archive {
       plan(history);
     }
     GODWIT_CO_CHECK(co_await drop_needless(context, report.steps));
+    // A removal can make room for a restored object.
+    std::ranges::stable_partition(report.steps, [](const auto& step) { return !step.version; });
     if (!options.dry_run) co_await execute(context, report, {}, find);
     co_return report;
   }
@@ -353,6 +363,8 @@ class LogArchive final : public Archive {
     log::format::Row item;
     item.set_table(log::format::REVIEW);
     item.set_key(key);
+    item.set_region(current->row.region());
+    item.set_is_leftover(true);  // The operator has chosen the other version.
     item.set_subkey(to_hex(as_bytes(staged.body.id())));
     *item.mutable_body() = staged.body;
     *item.mutable_attributes() = log::attributes_of(info.metadata);

@@ -83,16 +83,32 @@ class LogShutdown final : public Shutdown {
     if (nodes_ != nullptr && !hosting_.has_successor())
       co_await nodes_->stores().stop_serving(unlimited);
     has_finished_ = true;
-    co_return report();
+    CloseReport left = report();
+    has_given_up_ = !left.drained;
+    co_return left;
   }
   asio::awaitable<CloseReport> await_callers(const Context& context, Callers callers) override {
     while (callers.are_running() && co_await context.sleep(std::chrono::milliseconds(5))) {
     }
     co_await drain(context);
-    co_return report();
+    CloseReport left = report();
+    if (left.drained || !callers.have_company()) co_return left;
+    // The other processes answer for their later writes.
+    log::ReplicaSet& stores = group_.stores();
+    if (co_await group_.replica().sequencer().drain(context.with_timeout(kLastInstallsTimeout)))
+      left.in_doubt = 0;
+    for (log::Peer* const store : stores.peers()) {
+      const Context brief = context.with_timeout(kLastInstallsTimeout);
+      if (store->report().holes > 0 || !co_await stores.catch_up(brief, *store)) continue;
+      std::erase_if(left.backlogs, [store](auto& each) { return each.target == store->name(); });
+    }
+    left.drained = left.in_doubt == 0 && left.backlogs.empty();
+    co_return left;
   }
   std::uint64_t count_unanswered_writes(const OwnKeys&) override { return report().in_doubt; }
   [[nodiscard]] bool has_finished() const { return has_finished_; }
+  /// Returns true if the stop has waited for the stores as long as its caller wants.
+  [[nodiscard]] bool has_given_up() const { return has_given_up_; }
 
  private:
   /// Another node's primary does its own work.
@@ -113,6 +129,7 @@ class LogShutdown final : public Shutdown {
   LogNodes* const nodes_;
   const Hosting& hosting_;
   bool has_finished_ = false;
+  bool has_given_up_ = false;
 };
 
 Result<log::GroupOptions> options_of(const GroupConfig& config, const LogTuning& tuning) {
@@ -162,6 +179,7 @@ class LogGroup final : public OpenGroup {
                     co_await stores_.open(context, store, LogGroupSetup::Occasion::start));
       stores.push_back(std::move(opened));
     }
+    if (!setup_.nodes) GODWIT_CO_CHECK(co_await stores_.recall_names(context, stores));
     GODWIT_CO_TRY(log::GroupOptions options, options_of(config_, setup_.tuning));
     if (!config_.failover.before_command.empty() || setup_.hosting.owners != nullptr)
       options.stores.may_move = std::bind_front(&LogGroup::may_move, this);
@@ -196,6 +214,8 @@ class LogGroup final : public OpenGroup {
     // The next owner of the stores finishes the installs.
     if ((nodes_ && !shutdown_->has_finished()) || (group_ && setup_.hosting.has_successor())) {
       co_await group_->close_within({});
+    } else if (shutdown_ && shutdown_->has_given_up()) {
+      co_await group_->close_within(kLastInstallsTimeout);
     } else if (group_) {
       GODWIT_CO_CHECK(co_await group_->close());
     }

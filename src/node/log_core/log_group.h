@@ -14,6 +14,9 @@ struct LogTuning {
   std::optional<Duration> pause_after_loss = {};  ///< replaces FailoverConfig::write_pause
 };
 
+/// How long a close lets the stores work on, once a stop has given up waiting for them.
+inline constexpr Duration kLastInstallsTimeout = std::chrono::seconds(1);
+
 struct LogGroupSetup {
   struct Member {
     std::unique_ptr<Store> store;

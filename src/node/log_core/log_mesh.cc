@@ -149,8 +149,9 @@ class MeshShutdown final : public Shutdown {
     return group_.stores().drain(context);
   }
   asio::awaitable<CloseReport> finish() override {
-    has_finished = true;
-    co_return report();
+    CloseReport left = report();
+    patience = left.drained ? std::chrono::seconds(30) : kLastInstallsTimeout;
+    co_return left;
   }
   asio::awaitable<CloseReport> await_callers(const Context& context, Callers callers) override {
     while (callers.are_running() && co_await context.sleep(std::chrono::milliseconds(5))) {
@@ -160,7 +161,7 @@ class MeshShutdown final : public Shutdown {
   }
   std::uint64_t count_unanswered_writes(const OwnKeys&) override { return report().in_doubt; }
 
-  bool has_finished = false;
+  Duration patience{};  ///< for the installs that remain at the close
 
  private:
   /// Another node's store counts only with the changes that it lacks from this node's stores.
@@ -255,7 +256,7 @@ class OpenMesh final : public OpenGroup {
   Task<void> close() override {
     if (group_) {
       co_await nodes_->stop_listening();
-      co_await group_->close_within(std::chrono::seconds(shutdown_->has_finished ? 30 : 0));
+      co_await group_->close_within(shutdown_->patience);
     }
     co_return co_await stores_.close();
   }

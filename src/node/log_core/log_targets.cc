@@ -3,7 +3,9 @@
 #include <fmt/core.h>
 
 #include "kv/patience.h"
+#include "node/log_core/stored_group.h"
 #include "objects/public_access.h"
+#include "store/apart.h"
 
 namespace godwit::node {
 namespace {
@@ -145,6 +147,14 @@ Task<log::ReplicaSet::Setup> LogStores::open(const Context& context, const Store
                                              LogGroupSetup::Occasion occasion) {
   GODWIT_CO_TRY(LogGroupSetup::Member member, co_await setup_.open_store(context, store, occasion));
   Store& opened = *stores_.emplace_back(std::move(member.store));
+  if (occasion == LogGroupSetup::Occasion::start) {
+    for (const auto& [name, other] : first_stores_) {
+      if (Result<void> apart = check_apart(opened.identity(), other); !apart)
+        co_return fail(
+            std::move(apart).error().with_context(fmt::format("'{}' and '{}'", name, store.name)));
+    }
+    first_stores_.emplace(store.name, opened.identity());
+  }
   std::unique_ptr<kv::Database>& database = databases_[member.catalog_directory];
   if (!database) {
     const auto open_catalog = [&] { return setup_.engine.open(member.catalog_directory, {}); };
@@ -155,11 +165,22 @@ Task<log::ReplicaSet::Setup> LogStores::open(const Context& context, const Store
   log::MemberOptions options = member_options_of(config_, store);
   options.replica.max_inline_size = setup_.tuning.max_inline_size;
   options.replica.segments_per_checkpoint = setup_.tuning.segments_per_checkpoint;
+  options.replica.stored_group = stored_group_;
   options.replica.reserve_size = setup_.tuning.reserve_size;
   // A service checks its own disks, and may bill every byte that is read.
   const Duration scrub_interval = std::chrono::days(opened.capabilities().no_late_writes ? 30 : 0);
   options.scrub_interval = config_.scrub_interval.value_or(scrub_interval);
   co_return log::ReplicaSet::Setup{opened, *database, std::move(options)};
+}
+
+Task<void> LogStores::recall_names(const Context& context,
+                                   std::span<log::ReplicaSet::Setup> stores) {
+  GODWIT_CO_TRY(stored_group_, co_await recall_stored_group(context, stores));
+  if (stored_group_.empty()) co_return Result<void>();
+  setup_.log.write(LogLevel::info, "continuing a group that another program has named",
+                   {{"stored_name", stored_group_}});
+  for (log::ReplicaSet::Setup& store : stores) store.options.replica.stored_group = stored_group_;
+  co_return Result<void>();
 }
 
 Task<void> LogStores::close() {

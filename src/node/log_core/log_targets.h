@@ -27,6 +27,10 @@ class LogStores {
   /// Errors: those of LogGroupSetup::open_store, and of the catalog.
   [[nodiscard]] Task<log::ReplicaSet::Setup> open(const Context& context, const StoreConfig& store,
                                                   LogGroupSetup::Occasion occasion);
+  /// Sets log::ReplicaOptions::stored_group of `stores`, and of the stores that are opened later.
+  /// Errors: those of `recall_stored_group`.
+  [[nodiscard]] Task<void> recall_names(const Context& context,
+                                        std::span<log::ReplicaSet::Setup> stores);
   /// REQUIRES: the group has been closed.
   [[nodiscard]] Task<void> close();
 
@@ -34,6 +38,8 @@ class LogStores {
   World& world_;
   const GroupConfig& config_;
   const LogGroupSetup& setup_;
+  std::string stored_group_;
+  std::map<std::string, StoreIdentity> first_stores_;  ///< opened at the start, by name
   std::vector<std::unique_ptr<Store>> stores_;
   std::map<std::string, std::unique_ptr<kv::Database>> databases_;  ///< by directory
 };

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include "log/group/verifier.h"
+#include "node/log_core/copy_back.h"
 
 namespace godwit::node {
 namespace {
@@ -31,6 +32,19 @@ TargetJob progress_of(log::ReplicaSet& stores, const log::Peer& target,
   }
   progress.state = progress.error ? JobState::failed : JobState::completed;
   return progress;
+}
+
+/// An operator who has just brought a store back should not have to wait for its next check.
+Task<void> await_returned_stores(const Context& context, log::ReplicaSet& stores) {
+  constexpr Duration kInterval = std::chrono::milliseconds(50);
+  const Context brief = context.with_timeout(std::chrono::seconds(1));
+  const auto has_failed = [](const log::Member* store) { return store->fault() != nullptr; };
+  for (log::Member* const store : stores.members()) {
+    if (has_failed(store)) store->check_soon();
+  }
+  while (std::ranges::any_of(stores.members(), has_failed) && co_await brief.sleep(kInterval)) {
+  }
+  co_return context.check();
 }
 
 class LogUpkeep final : public Upkeep {
@@ -103,17 +117,23 @@ class LogUpkeep final : public Upkeep {
 
   Task<RepairReport> repair(const Context& context, const std::string& name,
                             const RepairOptions& options, const FindingSink& sink) override {
-    if (options.copy_back)
-      co_return fail(Code::unsupported, "a group on the log cannot copy objects back yet");
+    GODWIT_CO_CHECK(co_await await_returned_stores(context, stores_));
     GODWIT_CO_TRY(log::Member* const target, open_target(name));
     if (target->is_paused()) co_return fail(Code::precondition_failed, "the target is paused");
     GODWIT_CO_CHECK(co_await stores_.catch_up(context, *target));
+    std::uint64_t copied = 0;
+    if (options.copy_back) {
+      GODWIT_CO_TRY(copied, co_await copy_back(context, group_, *target, options));
+    }
     const log::Comparison comparison{options, /*repairs=*/true, sink};
-    co_return co_await log::compare_target(context, stores_, *target, comparison);
+    RepairReport report = co_await log::compare_target(context, stores_, *target, comparison);
+    report.repaired += copied;
+    co_return report;
   }
 
   Task<SyncAllReport> sync(const Context& context, const std::string& name,
                            const ProgressSink& progress) override {
+    GODWIT_CO_CHECK(co_await await_returned_stores(context, stores_));
     std::vector<log::Member*> targets = stores_.members();
     if (stores_.has_primary()) targets.erase(targets.begin());
     if (!name.empty()) {
