@@ -91,7 +91,63 @@ asio::awaitable<std::shared_ptr<Leader>> await_successor(const Context& context,
   co_return next->has_committed() && next.get() == stores.current_leader() ? next : nullptr;
 }
 
+/// Completes the progress of each initial sync, because a target reports only the missing bodies.
+void add_sync_progress(ReplicaSet& stores, const catalog::Usage& usage, GroupStatus& status) {
+  if (stores.current_leader() == nullptr) return;
+  for (const Peer* const store : stores.peers()) {
+    const auto target = std::ranges::find(status.targets, store->name(), &TargetStatus::name);
+    if (target == status.targets.end()) continue;
+    const bool has_rows = store->state().complete != Position();
+    const bool is_new = !has_rows && target->health == Health::healthy && usage.objects > 0;
+    if (!target->sync && !is_new) continue;
+    const SyncProgress missing = target->sync.value_or(SyncProgress());
+    SyncProgress& sync = target->sync.emplace();
+    sync.total_objects = std::max<std::uint64_t>(usage.objects, missing.total_objects);
+    sync.total_bytes = std::max<Bytes>(usage.bytes, missing.total_bytes);
+    sync.objects = has_rows ? sync.total_objects - missing.total_objects : 0;
+    sync.bytes = has_rows ? sync.total_bytes - missing.total_bytes : 0;
+    sync.is_total_known = !stores.replica().importer().is_adopting();
+  }
+}
+
+void add_external_changes(ReplicaSet& stores, const std::map<std::string, Omissions>& by_store,
+                          const replica::ExternalChanges& pace, MonoTime now, GroupStatus& status) {
+  for (const auto& [store, omissions] : by_store) {
+    status.left_out += omissions.left_out.count;
+    status.unreadable += omissions.unreadable.count;
+  }
+  status.being_written = pace.being_written();
+  if (!stores.has_primary() || stores.local().replica() == nullptr) return;
+  for (const auto& [key, refusal] : stores.replica().installer().refusals())
+    status.removals_held += refusal.is_held ? 1 : 0;
+  for (TargetStatus& target : status.targets)
+    target.lag = std::max(target.lag, pace.longest_wait(now));
+}
+
+/// Imports the objects that have stopped changing, and adds the checksums of imported objects.
+asio::awaitable<void> finish_imports(Context context, PrimaryGroup& group, FailureLog& failures) {
+  ReplicaSet& stores = group.stores();
+  while (co_await context.sleep(kRecheckInterval)) {
+    for (const Member* const member : stores.members()) {
+      if (!member->is_available() || !stores.is_current(*member)) continue;
+      failures.report({"import an object", member->name()},
+                      co_await group.scanner_of(*member).import_settled(context));
+      failures.report({"record checksums", member->name()},
+                      co_await member->replica()->importer().checksums().commit(context));
+    }
+  }
+}
+
 }  // namespace
+
+Task<std::map<std::string, Omissions>> omissions_of(const Context& context, PrimaryGroup& group) {
+  GODWIT_CO_TRY(auto by_store, co_await read_omissions(context, group.replica().catalog()));
+  for (const Member* const member : group.stores().members()) {
+    if (member->replica() != nullptr && group.scanner_of(*member).omissions() != Omissions())
+      by_store[member->name()] = group.scanner_of(*member).omissions();
+  }
+  co_return by_store;
+}
 
 PrimaryGroup::PrimaryGroup(World& world, GroupOptions options, FailureLog& failures, Events& events)
     : world_(world),
@@ -134,7 +190,7 @@ Task<std::unique_ptr<PrimaryGroup>> PrimaryGroup::open(const Context& context,
                                             std::bind_front(&PrimaryGroup::status, group.get())));
   }
   group->loops_.spawn(group->maintain());
-  group->loops_.spawn(group->finish_imports());
+  group->loops_.spawn(finish_imports(group->background_, *group, failures));
   group->loops_.spawn(group->scrub_when_due());
   co_return group;
 }
@@ -461,8 +517,8 @@ GroupStatus PrimaryGroup::status() const {
   monitor_.add_refusal(status);
   status.conflicts = conflicts_;
   for (const auto& [epoch, count] : set_aside_) status.set_aside += count;
-  add_external_changes(status);
-  add_sync_progress(status);
+  add_external_changes(*stores_, omissions_, pace_, world_.mono_now(), status);
+  add_sync_progress(*stores_, usage_, status);
   status.background_errors = failures_.count();
   for (const auto& [activity, since, error] : failures_.persistent()) {
     const auto is_subject = [&activity](const Member* member) {
@@ -475,48 +531,6 @@ GroupStatus PrimaryGroup::status() const {
         {subject == members.end() ? "" : (*subject)->name(), activity.work, since, error});
   }
   return status;
-}
-
-/// A target reports only the bodies that it misses, once it has the primary's rows.
-void PrimaryGroup::add_sync_progress(GroupStatus& status) const {
-  if (stores_->current_leader() == nullptr) return;
-  for (const Peer* const store : stores_->peers()) {
-    const auto target = std::ranges::find(status.targets, store->name(), &TargetStatus::name);
-    if (target == status.targets.end()) continue;
-    const bool has_rows = store->state().complete != Position();
-    const bool is_new = !has_rows && target->health == Health::healthy && usage_.objects > 0;
-    if (!target->sync && !is_new) continue;
-    const SyncProgress missing = target->sync.value_or(SyncProgress());
-    SyncProgress& sync = target->sync.emplace();
-    sync.total_objects = std::max<std::uint64_t>(usage_.objects, missing.total_objects);
-    sync.total_bytes = std::max<Bytes>(usage_.bytes, missing.total_bytes);
-    sync.objects = has_rows ? sync.total_objects - missing.total_objects : 0;
-    sync.bytes = has_rows ? sync.total_bytes - missing.total_bytes : 0;
-    sync.is_total_known = !replica().importer().is_adopting();
-  }
-}
-
-void PrimaryGroup::add_external_changes(GroupStatus& status) const {
-  for (const auto& [store, omissions] : omissions_) {
-    status.left_out += omissions.left_out.count;
-    status.unreadable += omissions.unreadable.count;
-  }
-  status.being_written = pace_.being_written();
-  if (!stores_->has_primary() || stores_->local().replica() == nullptr) return;
-  for (const auto& [key, refusal] : replica().installer().refusals())
-    status.removals_held += refusal.is_held ? 1 : 0;
-  for (TargetStatus& target : status.targets)
-    target.lag = std::max(target.lag, pace_.longest_wait(world_.mono_now()));
-}
-
-Task<std::map<std::string, Omissions>> PrimaryGroup::omissions(const Context& context) {
-  GODWIT_CO_TRY(auto by_store, co_await read_omissions(context, replica().catalog()));
-  for (const Member* const member : stores_->members()) {
-    const auto scanner = scanners_.find(member->replica());
-    if (scanner != scanners_.end() && scanner->second.omissions() != Omissions())
-      by_store[member->name()] = scanner->second.omissions();
-  }
-  co_return omissions_ = std::move(by_store);
 }
 
 ReplicationMetrics PrimaryGroup::metrics() const {
@@ -566,7 +580,9 @@ asio::awaitable<void> PrimaryGroup::maintain() {
   do {
     while (!std::exchange(are_reviews_counted_, true))
       failures_.report({"count the review items", ""}, co_await count_review_items());
-    failures_.report({"count the names without a copy", ""}, co_await omissions(background_));
+    const auto omissions = co_await omissions_of(background_, *this);
+    failures_.report({"count the names without a copy", ""}, omissions);
+    omissions_ = omissions.value_or(omissions_);
     usage_ = (co_await replica().catalog().usage(background_, all_keys)).value_or(usage_);
     co_await scan_where_due(background_);
     if (world_.mono_now() < next_expiry || stores_->current_leader() == nullptr) continue;
@@ -575,19 +591,6 @@ asio::awaitable<void> PrimaryGroup::maintain() {
         options_.keep_versions > Duration() ? options_.keep_versions : kExpiryInterval;
     next_expiry = world_.mono_now() + std::min(kExpiryInterval, kept);
   } while (co_await has_work_.wait(background_, world_.mono_now() + kRecheckInterval));
-}
-
-/// Imports the objects that have stopped changing, and adds the checksums of the imported ones.
-asio::awaitable<void> PrimaryGroup::finish_imports() {
-  while (co_await background_.sleep(kRecheckInterval)) {
-    for (const Member* const member : stores_->members()) {
-      if (!member->is_available() || !stores_->is_current(*member)) continue;
-      failures_.report({"import an object", member->name()},
-                       co_await scanner_of(*member).import_settled(background_));
-      failures_.report({"record checksums", member->name()},
-                       co_await member->replica()->importer().checksums().commit(background_));
-    }
-  }
 }
 
 asio::awaitable<void> PrimaryGroup::scrub_when_due() {

@@ -73,8 +73,6 @@ class PrimaryGroup final : public group::GroupInterface {
   [[nodiscard]] Replica& replica() const { return stores_->replica(); }
   /// REQUIRES: the store of `member` is open.
   [[nodiscard]] Scanner& scanner_of(const Member& member);
-  /// Returns the names that have no copy, by store. Errors: the catalog's.
-  [[nodiscard]] Task<std::map<std::string, Omissions>> omissions(const Context& context);
   [[nodiscard]] Monitor& monitor() { return monitor_; }
   [[nodiscard]] const GroupOptions& options() const { return options_; }
 
@@ -103,9 +101,6 @@ class PrimaryGroup final : public group::GroupInterface {
   /// Returns true if the log has grown meanwhile.
   asio::awaitable<bool> scan_where_due(const Context& context);
   [[nodiscard]] asio::awaitable<void> maintain();
-  [[nodiscard]] asio::awaitable<void> finish_imports();
-  void add_external_changes(GroupStatus& status) const;
-  void add_sync_progress(GroupStatus& status) const;
   [[nodiscard]] asio::awaitable<void> scrub_when_due();
   [[nodiscard]] Task<void> scrub_now(Member& member);
   [[nodiscard]] Task<void> count_review_items();
@@ -121,7 +116,7 @@ class PrimaryGroup final : public group::GroupInterface {
   std::optional<LogView> view_;
   std::optional<LogOutbox> outbox_;
   std::map<const Replica*, Scanner> scanners_;
-  std::map<std::string, Omissions> omissions_;  ///< the last result of `omissions`
+  std::map<std::string, Omissions> omissions_;  ///< the last result of `omissions_of`
   catalog::Usage usage_;                        ///< of all objects, a few seconds ago
   group::RecordJournal journal_;
   Events& events_;
@@ -134,5 +129,9 @@ class PrimaryGroup final : public group::GroupInterface {
   const Context background_;
   TaskGroup loops_;
 };
+
+/// Returns the names without a copy, by store. Errors: the catalog's.
+[[nodiscard]] Task<std::map<std::string, Omissions>> omissions_of(const Context& context,
+                                                                  PrimaryGroup& group);
 
 }  // namespace godwit::log

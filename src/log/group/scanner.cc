@@ -161,7 +161,7 @@ Task<ExternalChange> Scanner::import_change(const Context& context, const std::s
   const auto is_known = [&object](const format::Location& body) {
     return body.has_name() && holds(*object, body);
   };
-  // Nobody is writing an absent object, or one that the catalog knows.
+  // Nobody is writing an absent or a known object.
   const bool is_quiet = !object || std::ranges::any_of(state.bodies, is_known);
   const bool has_ended =
       has_settled(context.world(), key, is_quiet ? WallTime() : object->modified);

@@ -32,7 +32,7 @@ class NameWalk {
   std::string cursor_;
 };
 
-/// Returns those of `names` whose objects are not the ones that `catalog` expects there.
+/// Returns the `names` whose objects differ from the locations in `catalog`.
 [[nodiscard]] Task<std::vector<NameWalk::Name>> select_unexpected(
     const Context& context, Catalog& catalog, std::vector<NameWalk::Name> names);
 
@@ -50,11 +50,11 @@ class Scanner {
   [[nodiscard]] Task<ExternalChange> import_change(const Context& context, const std::string& key,
                                                    const ChangeHint& hint);
 
-  /// Imports the objects that were still being written when they were last seen.
+  /// Imports the objects that were still being written at the last look.
   /// Errors: those of `import_change`.
   [[nodiscard]] Task<void> import_settled(const Context& context);
-  /// Returns the names that the last complete scan of a target could not read. Those of a primary
-  /// are in the log.
+  /// Returns the names that the last complete scan of a target could not read. A primary's
+  /// omissions are in the log.
   [[nodiscard]] const Omissions& omissions() const { return omissions_; }
 
  private:

@@ -145,7 +145,7 @@ class Verifier {
     co_return co_await conclude(store_, name.key, name.row, std::move(verdict));
   }
 
-  /// Reads the older versions at the level `content`, and otherwise only lists their spares.
+  /// Reads the older versions at the level `content`, and otherwise only lists the spares.
   Task<void> check_older_versions(Member& member) {
     std::optional<SpareNames> listed;
     if (options_.level != VerifyLevel::content) {
@@ -156,7 +156,7 @@ class Verifier {
     co_return Result<void>();
   }
 
-  /// Reads the bodies of `table`, or with `listed`, those whose spares that listing lacks.
+  /// Reads the bodies of `table`, or with `listed`, only the bodies with unlisted spares.
   Task<void> read_table(Member& member, format::Table table, const SpareNames* listed) {
     constexpr std::size_t kPageSize = 1000;
     for (RowKey after{table, ""};;) {

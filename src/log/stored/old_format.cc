@@ -14,7 +14,7 @@
 namespace godwit::log {
 namespace {
 
-/// The folders of the old format that an adoption would lose, and their contents.
+/// The folders of the old format that an adoption would lose, with descriptions.
 constexpr std::array<std::pair<const char*, const char*>, 4> kProtectedFolders{
     {{".godwit/versions/", "older versions"},
      {".godwit/system/versioning/", "versioning or object lock"},
@@ -28,11 +28,12 @@ std::unexpected<Error> refusal(const Store& store, std::string_view feature) {
           .with_hint("serve the store with that release, and copy its objects to a new group"));
 }
 
-/// An object with a customer's key leaves no record, so only its own metadata shows the encryption.
+/// An object with a customer's key leaves no record, so only the metadata shows the encryption.
 Task<void> check_not_encrypted(const Context& context, Store& store) {
   constexpr std::size_t kConcurrentHeads = 16;
   ListOptions range;
-  range.unreadable = [](const std::string&, std::string_view) {};  // The adoption reports those.
+  range.unreadable = [](const std::string&, std::string_view) {
+  };  // The adoption reports such names.
   for (const auto listing = store.list(range);;) {
     GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(context));
     if (page.empty()) co_return Result<void>();

@@ -3,8 +3,8 @@
 #include "replica/format/marker.h"
 #include "store/store.h"
 
-// The stores of the releases before the log. Their current objects have plain names, so the log can
-// adopt those. The log reads nothing else of that format, and deletes nothing of it.
+// The stores of the releases before the log. The current objects have plain names, and can be
+// adopted. The log neither reads nor deletes the other objects of the old format.
 namespace godwit::log {
 
 /// Checks that the marker of `store` has the old format and the names `wanted`, and that an

@@ -144,7 +144,7 @@ class LogArchive final : public Archive {
                          .since = refusal.since});
       }
     }
-    GODWIT_CO_TRY(const auto omissions, co_await group_.omissions(context));
+    GODWIT_CO_TRY(const auto omissions, co_await log::omissions_of(context, group_));
     if (group_.stores().has_primary()) add_omissions(omissions, query, items);
     std::erase_if(items, [&query](const ReviewItem& item) {
       // Every store keeps the conflicts and the set-aside writes.
