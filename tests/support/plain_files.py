@@ -14,7 +14,8 @@ def older_versions(store):
     """Returns the files of the versions that are not current."""
     if IS_ON_LOG and (store / ".godwit/log").exists():
         return [path for path in paths_below(store / ".godwit/bodies") if path.is_file()]
-    return [path for path in paths_below(store / ".godwit") if "versions" in path.parts and path.name[0] == "~"]
+    folders = [store / ".godwit/versions", *store.glob(".godwit/shards/*/versions")]
+    return [path for folder in folders for path in paths_below(folder) if path.name.startswith("~")]
 
 
 def only_older_version(store):
