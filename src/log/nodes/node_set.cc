@@ -269,7 +269,8 @@ asio::awaitable<void> NodeSet::supervise(Context context) {
     set_obstacle(acted);
     failures_.record({"choose a primary", ""}, has_primary() ? acted : Result<void>());
     const RemoteNode* const primary = lease_.primary();
-    if (primary != nullptr ? primary->is_responsive() : check_ready(Purpose::read).has_value())
+    // A primary that only serves reads must not keep the writes waiting forever.
+    if (primary != nullptr ? primary->is_responsive() : leader_ && check_ready(Purpose::read))
       served_ = world_.mono_now();
     // A failing step must not be repeated at the pace of the heartbeats that it causes.
     const Context pause = context.with_timeout(kHeartbeatInterval);
