@@ -106,7 +106,7 @@ asio::awaitable<void> Installer::install(Context context, std::string key) {
     work.has_store_answered = false;
   }
   if (next) work.passed = change;
-  if (next && pass_observer_) pass_observer_(key, begun);
+  if (next && options_.on_pass) options_.on_pass(key, begun);
   if (!next) {
     ++work.failures;
     // The catalog may have missed the effect of a request.

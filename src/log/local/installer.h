@@ -48,6 +48,8 @@ struct InstallerOptions {
   /// Another program's write counts even while the store is a target. Also examines each name.
   bool submits_changes = false;
   std::size_t max_concurrent_keys = 64;
+  /// Learns the key and the start of each successful pass.
+  std::function<void(const std::string& key, MonoTime begun)> on_pass = {};
 };
 
 /// Thread safety: engine executor only.
@@ -71,11 +73,6 @@ class Installer {
 
   /// Installs the scheduled keys until `context` is cancelled.
   [[nodiscard]] asio::awaitable<void> run(Context context);
-
-  /// Sets the function that learns of each pass that has ended without an error, and of its start.
-  void observe_passes(std::function<void(const std::string& key, MonoTime begun)> observer) {
-    pass_observer_ = std::move(observer);
-  }
 
   /// Reports a write of `key`, which outranks any object that appears before its install.
   void schedule(const std::string& key);
@@ -221,7 +218,6 @@ class Installer {
   std::map<std::string, MonoTime> doubts_;  ///< with the time of the last possible late request
   std::map<std::string, Refusal> refused_;
   Damage damage_;
-  std::function<void(const std::string&, MonoTime)> pass_observer_;
   std::map<std::string, Pin> pins_;  ///< by ID
   KeyLocks names_;  ///< held by a pass, an inspection, or a body that is staged under its name
   std::multiset<std::string> inspected_;

@@ -4,21 +4,21 @@
 
 namespace godwit::log {
 
-/// Counts and reports the writes that reach one target. A write has *arrived* once the target has
-/// installed that write, or a later write of the same key. Thread safety: engine executor only.
+/// Counts and reports the writes at a target. A write has *arrived* once the target has installed
+/// the write, or a later write of the same key. Thread safety: engine executor only.
 class Arrivals {
  public:
   /// `options` must outlive this object.
   Arrivals(World& world, const MemberOptions& options)
       : world_(world), options_(options), counted_since_(world.wall_now()) {}
 
-  /// Takes notice of an entry that the target has applied. `check_new` must follow.
+  /// Takes notice of an applied entry. `check_new` must follow.
   void add(const format::Entry& entry);
-  /// Counts those writes since the last call that need no install.
+  /// Counts the new writes without a pending install.
   void check_new(const Installer& installer);
   /// Counts the writes of `key` that a pass of `installer`, begun at `begun`, has covered.
   void end_pass(const Installer& installer, const std::string& key, MonoTime begun);
-  /// Forgets the writes that have not arrived, because their installer has ended.
+  /// Forgets the pending writes of a closed replica.
   void clear();
 
   /// Sets the fields of `report` about replicated writes.

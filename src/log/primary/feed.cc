@@ -208,41 +208,6 @@ Duration Feed::lag() const {
   return samples_.empty() ? Duration() : world_.mono_now() - samples_.front().time;
 }
 
-std::uint64_t Feed::pending_writes() const {
-  std::uint64_t own = pending_.own_entries();
-  const EpochEnds& history = primary().journal().received();
-  // Each epoch begins with an entry of its own.
-  if (complete_index_ == 0 && !history.contains(state_.complete)) {
-    ++own;
-  } else if (complete_index_ == 0) {
-    for (const format::Position& end : history.messages())
-      own += from_message(end).epoch > state_.complete.epoch ? 1 : 0;
-  }
-  return backlog() - std::min(backlog(), own);
-}
-
-Duration Feed::write_lag() const {
-  const bool may_lack_earlier_writes =
-      complete_index_ < pending_.dropped() && (pending_writes() > 0 || !is_backlog_known());
-  return may_lack_earlier_writes ? lag() : pending_.age(world_.mono_now());
-}
-
-std::optional<std::vector<WriteAtRisk>> Feed::lacking_writes() const {
-  if (complete_index_ == 0 || complete_index_ < before_queue_.index) return std::nullopt;
-  std::vector<WriteAtRisk> writes;
-  for (const Queued& queued : queue_) {
-    const format::Entry& entry = queued.shipment.entry;
-    if (has(entry.position().index(), entry.bucket())) continue;
-    const auto row = std::ranges::find_if(entry.rows(), is_users_change);
-    if (row == entry.rows().end()) continue;
-    const auto object = std::ranges::find(entry.rows(), format::OBJECT, &format::Row::table);
-    const format::Row change = stamped(object == entry.rows().end() ? *row : *object, entry);
-    writes.push_back({change.key(), version_of(change, parts_.primary.options().replica.region),
-                      change.is_tombstone()});
-  }
-  return writes;
-}
-
 bool Feed::is_stuck_for(Duration time) const {
   return !samples_.empty() && world_.mono_now() - last_progress_ >= time;
 }
@@ -488,6 +453,43 @@ asio::awaitable<void> Feed::send(Context context, Append message, Result<void>& 
   if (sent || !context.check()) co_return;
   outcome = std::move(sent);
   session_.cancel();
+}
+
+std::uint64_t FeedReport::pending_writes() const {
+  std::uint64_t own = feed_.pending_.own_entries();
+  const EpochEnds& history = feed_.primary().journal().received();
+  // Each epoch begins with an entry of its own.
+  if (feed_.complete_index_ == 0 && !history.contains(feed_.state_.complete)) {
+    ++own;
+  } else if (feed_.complete_index_ == 0) {
+    for (const format::Position& end : history.messages())
+      own += from_message(end).epoch > feed_.state_.complete.epoch ? 1 : 0;
+  }
+  return feed_.backlog() - std::min(feed_.backlog(), own);
+}
+
+Duration FeedReport::write_lag() const {
+  const bool may_lack_earlier_writes = feed_.complete_index_ < feed_.pending_.dropped() &&
+                                       (pending_writes() > 0 || !feed_.is_backlog_known());
+  return may_lack_earlier_writes ? feed_.lag() : feed_.pending_.age(feed_.world_.mono_now());
+}
+
+std::optional<std::vector<WriteAtRisk>> FeedReport::lacking_writes() const {
+  if (feed_.complete_index_ == 0 || feed_.complete_index_ < feed_.before_queue_.index)
+    return std::nullopt;
+  std::vector<WriteAtRisk> writes;
+  for (const Feed::Queued& queued : feed_.queue_) {
+    const format::Entry& entry = queued.shipment.entry;
+    if (feed_.has(entry.position().index(), entry.bucket())) continue;
+    const auto row = std::ranges::find_if(entry.rows(), is_users_change);
+    if (row == entry.rows().end()) continue;
+    const auto object = std::ranges::find(entry.rows(), format::OBJECT, &format::Row::table);
+    const format::Row change = stamped(object == entry.rows().end() ? *row : *object, entry);
+    writes.push_back({change.key(),
+                      version_of(change, feed_.parts_.primary.options().replica.region),
+                      change.is_tombstone()});
+  }
+  return writes;
 }
 
 }  // namespace godwit::log

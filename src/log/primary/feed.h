@@ -66,8 +66,6 @@ class Feed {
   [[nodiscard]] bool is_filling() const { return state_.is_filling; }
   /// Returns the index up to which the target is complete, or 0 before the epoch's first entry.
   [[nodiscard]] std::uint64_t complete_index() const { return complete_index_; }
-  /// Returns when `complete_index` has last advanced.
-  [[nodiscard]] MonoTime completed_at() const { return completed_at_; }
   /// Returns the last entry whose arrival the target has confirmed.
   [[nodiscard]] std::uint64_t received_index() const {
     return std::max(received_index_, complete_index_);
@@ -76,11 +74,6 @@ class Feed {
   [[nodiscard]] bool has(std::uint64_t index, const std::string& bucket) const;
   /// Returns the number of entries that the target lacks. Before a jump, this is a lower bound.
   [[nodiscard]] std::uint64_t backlog() const;
-  /// Like `backlog` and `lag`, but without godwit's own entries, as far as those are known.
-  [[nodiscard]] std::uint64_t pending_writes() const;
-  [[nodiscard]] Duration write_lag() const;
-  /// Returns the users' changes of objects that the target lacks, if the queue has all of them.
-  [[nodiscard]] std::optional<std::vector<WriteAtRisk>> lacking_writes() const;
   /// Returns false if the target has not reported its position, and cannot do so now.
   [[nodiscard]] bool is_backlog_known() const {
     return complete_index_ > 0 || state_.complete != Position() || target().is_available();
@@ -117,6 +110,8 @@ class Feed {
   Status status;
 
  private:
+  friend class FeedReport;
+
   enum class Phase : std::uint8_t { away, joining, catching_up, in_sync };
   /// When the entry `index` was shipped.
   struct Sample {
@@ -198,6 +193,24 @@ class Feed {
   MonoTime completed_at_{};
   MonoTime distrusted_until_{};
   ConditionVariable changed_;
+};
+
+/// Describes a feed's target to operators.
+class FeedReport {
+ public:
+  /// `feed` must outlive this object.
+  explicit FeedReport(const Feed& feed) : feed_(feed) {}
+
+  /// Like Feed::backlog and Feed::lag, but without godwit's own entries, as far as known.
+  [[nodiscard]] std::uint64_t pending_writes() const;
+  [[nodiscard]] Duration write_lag() const;
+  /// Returns the users' writes missing at the target, or nothing if the queue has dropped some.
+  [[nodiscard]] std::optional<std::vector<WriteAtRisk>> lacking_writes() const;
+  /// Returns when Feed::complete_index has last advanced.
+  [[nodiscard]] MonoTime completed_at() const { return feed_.completed_at_; }
+
+ private:
+  const Feed& feed_;
 };
 
 }  // namespace godwit::log

@@ -47,7 +47,7 @@ void trace_commit(Trace& trace, MonoTime begun, MonoTime now, const Peer& primar
     const bool has_entry = index ? feed->complete_index() >= *index : feed->backlog() == 0;
     if (need.count == 0 || (index && !has_entry)) continue;
     add({StageKind::target, feed->target().name()}, begun,
-        has_entry ? std::max(feed->completed_at(), begun) : now);
+        has_entry ? std::max(FeedReport(*feed).completed_at(), begun) : now);
   }
 }
 
@@ -618,8 +618,9 @@ Replication Leader::describe() const {
   for (const Feed& feed : feeds_) {
     const std::string& name = feed.target().name();
     const std::uint64_t uninstalled = feed.target().state().uninstalled;
-    Replication::Target& target = status.targets.emplace_back(
-        name, Standing::joining, feed.write_lag(), feed.pending_writes() + uninstalled);
+    Replication::Target& target =
+        status.targets.emplace_back(name, Standing::joining, FeedReport(feed).write_lag(),
+                                    FeedReport(feed).pending_writes() + uninstalled);
     target.has_all = feed.backlog() + uninstalled == 0;
     if (status.refusal && voters_.counts_on(feed) && !feed.is_promising())
       status.missing_target = name;
@@ -630,7 +631,7 @@ Replication Leader::describe() const {
     const bool is_fit = is_in_sync && !roster_.awaits_name(name) && !feed.keeps_making_holes();
     target.standing = is_fit ? Standing::in_sync : Standing::behind;
     if (!feed.is_backlog_known()) continue;
-    target.writes_at_risk = feed.holes() + (holds_commits ? 0 : feed.pending_writes());
+    target.writes_at_risk = feed.holes() + (holds_commits ? 0 : FeedReport(feed).pending_writes());
   }
   return status;
 }

@@ -25,7 +25,7 @@ void describe_loss(const Succession& plan, const Leader* leader, const Peer& suc
   if (const HybridTime applied = successor.state().applied_time; applied != HybridTime())
     report.last_cut = applied.wall();
   for (const Feed& feed : leader->feeds()) {
-    auto writes = &feed.target() == &successor ? feed.lacking_writes() : std::nullopt;
+    auto writes = &feed.target() == &successor ? FeedReport(feed).lacking_writes() : std::nullopt;
     if (!writes || writes->empty()) continue;
     report.at_risk = *std::move(writes);
     report.lacking = report.at_risk.size();

@@ -93,7 +93,11 @@ Member::Member(World& world, Group& group, Replica::Resources resources, MemberO
       group_(group),
       others_(std::make_unique<Others>(*this)),
       resources_(resources),
-      options_(std::move(options)) {}
+      options_(std::move(options)) {
+  options_.replica.installer.on_pass = [this](const std::string& key, MonoTime begun) {
+    if (is_open_) arrivals_.end_pass(replica_->installer(), key, begun);
+  };
+}
 
 asio::awaitable<void> Member::run(Context context) {
   while (context.check()) {
@@ -191,8 +195,6 @@ Task<void> Member::open_replica(const Context& context) {
   replica_->journal().observe_progress(on_change);
   arrivals_.clear();
   observe_entries(nullptr);
-  Installer& installer = replica_->installer();
-  installer.observe_passes(std::bind_front(&Arrivals::end_pass, &arrivals_, std::cref(installer)));
   co_return Result<void>();
 }
 

@@ -10,10 +10,10 @@ namespace godwit::log {
 /// The record in which a process that serves all stores keeps the group's state.
 inline constexpr std::string_view kStateRecord = ".godwit/system/state";
 
-/// Returns true if `row` is a change that a user has made, and not godwit's own bookkeeping.
+/// Returns true if `row` is a user's change, and not godwit's own bookkeeping.
 [[nodiscard]] bool is_users_change(const format::Row& row);
 
-/// Counts the users' writes among the entries that one target lacks, in bounded memory.
+/// Counts the users' writes among the entries missing at a target, in bounded memory.
 class PendingWrites {
  public:
   /// The first call of `add` has the entry after `index`. An earlier entry is ignored.

@@ -431,7 +431,8 @@ TEST_F(Group, an_unknown_object_with_our_id_raises_an_alert_only_after_a_loss) {
   view("a").conditions.unreadable_key = "k";
   ASSERT_TRUE(finish(put("k", kLarge + "lost")));
   set_away("a", true);
-  ASSERT_FALSE(finish(set->move_primary(context, {.kind = MoveKind::failover, .to = "c"}))->exact);
+  ASSERT_FALSE(
+      finish(set->move_primary(context, {.kind = MoveKind::failover, .to = "c"}))->at_risk.empty());
   sleep(5s);
   EXPECT_FALSE(plant_own("k2").is_leftover());
 }
