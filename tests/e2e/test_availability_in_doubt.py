@@ -50,6 +50,8 @@ def test_one_failed_store_request_fails_no_client_request(daemon, s3, fault):
     with once(s3, is_put, fault):
         daemon.put("k", b"second")
     assert read(daemon) == b"second"
+    objects = s3.memory.buckets["bucket"].objects
+    eventually(lambda: objects["k"].body == b"second", ignoring=(KeyError,))  # Otherwise no delete is due.
     with once(s3, is_delete, fault):
         assert daemon.request("DELETE", f"{GROUP}/objects/k")[0] == 200
     assert read(daemon) == 404
