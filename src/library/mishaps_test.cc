@@ -34,6 +34,7 @@ TEST_F(Mishaps, a_restored_data_dir_is_distrusted_and_every_target_is_compared) 
 }
 
 TEST_F(Mishaps, a_removed_data_dir_is_reported) {
+  if (is_on_log()) GTEST_SKIP() << "the log loses nothing with its data_dir";
   open();
   fs::rename(path("data"), path("removed"));
   const auto closed = store_->close(0s);
@@ -42,6 +43,7 @@ TEST_F(Mishaps, a_removed_data_dir_is_reported) {
 }
 
 TEST_F(Mishaps, a_copied_data_dir_is_rejected_while_the_original_is_in_use) {
+  if (is_on_log()) GTEST_SKIP() << "the log fences the first process instead";
   open();
   ASSERT_TRUE(store_->put("k", "1"));
   copy_data_dir_in_use();

@@ -32,9 +32,10 @@ Task<void> ReadOnlyReplica::catch_up(const Context& context) {
   // The segments that the reader has kept may be from before a restore.
   if (!read && is_unusable(read.error())) reader_.reset();
   // A store without a log must not look like a store without the key.
-  if (replica::is_not_found(read))
-    co_return fail(Error(Code::unavailable, read.error().message()).caused_by(read.error()));
-  co_return read;
+  if (!replica::is_not_found(read)) co_return read;
+  co_return fail(Error(Code::unavailable, read.error().message())
+                     .caused_by(read.error())
+                     .at({.store = objects_.store().identity().url}));
 }
 
 Task<void> ReadOnlyReplica::read_log(const Context& context) {
