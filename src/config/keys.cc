@@ -334,7 +334,7 @@ void add_failover_keys(Keys<GroupDraft>& keys) {
   keys.push_back(key("failover_write_pause", GODWIT_FIELD(config.failover.write_pause),
                      "how long the existing buckets refuse writes after a failover that may have "
                      "lost some; `godwit failover --resume-writes` ends the pause. Only the "
-"log, which is not the default core yet, has this pause"));
+                     "log, which is not the default core yet, has this pause"));
   keys.push_back(key("before_failover_command", GODWIT_FIELD(config.failover.before_command),
                      "a [shell command](failover-commands.md) that must succeed before any "
                      "failover or switchover"));

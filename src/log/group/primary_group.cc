@@ -68,6 +68,17 @@ Task<void> await_install(const Context& context, ReplicaSet& stores, Leader& lea
   co_return co_await await_install(context, stores, *next, key, next->last_visible().index, mode);
 }
 
+/// Returns which targets have the entry `index`, with its bodies.
+std::vector<TargetAck> acks_of(Leader& leader, const Result<std::uint64_t>& index) {
+  std::vector<TargetAck> acks;
+  for (const Feed& feed : leader.feeds()) {
+    const bool has_entry = index && feed.complete_index() >= *index;
+    const Ack waiting = feed.target().is_paused() ? Ack::excluded : Ack::pending;
+    acks.push_back({feed.target().name(), has_entry ? Ack::acknowledged : waiting});
+  }
+  return acks;
+}
+
 /// Returns true if the key of a put or a delete is in the state that `write` has aimed at.
 asio::awaitable<bool> has_result(const Context& context, Replica& primary,
                                  const ClientWrite& write) {
@@ -364,11 +375,7 @@ Task<Receipt> PrimaryGroup::write(const Context& context, Leader& leader, const 
   if (Result<void> confirmed = co_await stores_->confirm(context, leader); !confirmed)
     co_return fail(std::move(confirmed).error().with(Outcome::unknown));
   receipt.version.region = leader.primary().options().replica.region;
-  for (const Feed& feed : leader.feeds()) {
-    const bool has_entry = index && feed.complete_index() >= *index;
-    const Ack waiting = feed.target().is_paused() ? Ack::excluded : Ack::pending;
-    receipt.targets.push_back({feed.target().name(), has_entry ? Ack::acknowledged : waiting});
-  }
+  receipt.targets = acks_of(leader, index);
   if (options.receipt != nullptr) *options.receipt = receipt;
   GODWIT_CO_CHECK(index);
   if (options_.waits_for_installs && catalog::kind_of(key).is_user_data)

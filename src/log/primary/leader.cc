@@ -12,6 +12,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr Duration kFirstCommitPatience = 5s;
+constexpr const char* kNotTaken = "a target has not taken the data";
 
 /// Lets `entry` commit with `targets`, and lets those targets apply it without a large body.
 void weaken(format::Entry& entry, std::size_t targets, bool has_large_body) {
@@ -49,6 +50,18 @@ void trace_commit(Trace& trace, MonoTime begun, MonoTime now, const Peer& primar
     add({StageKind::target, feed->target().name()}, begun,
         has_entry ? std::max(FeedReport(*feed).completed_at(), begun) : now);
   }
+}
+
+/// The write of a body to one store.
+struct Copy {
+  Feed* feed = nullptr;  ///< null for the primary
+  std::unique_ptr<Body> stream = {};
+  Result<std::shared_ptr<void>> result = {};
+};
+
+/// Returns the error of a put whose body a target has not taken, because of `cause`.
+Error not_taken(const Error& cause) {
+  return Error(Code::unavailable, kNotTaken).caused_by(cause).at(cause.where());
 }
 
 /// Sends the primary's copy of a body to the target of `feed`. Errors: as for Feed::stage.
@@ -304,11 +317,6 @@ Task<StagedBody> Leader::stage(const Context& context, const std::string& key,
 
 Task<StagedBody> Leader::stage_at_once(const Context& context, const Destination& to,
                                        transfer::PrefetchedBody& bytes, Mode mode) {
-  struct Copy {
-    Feed* feed = nullptr;  ///< null for the primary
-    std::unique_ptr<Body> stream = {};
-    Result<std::shared_ptr<void>> result = {};
-  };
   const auto gives_way = [this](const Feed* feed) { return voters_.should_give_way(*feed); };
   Need need = voters_.need_of(mode);
   std::vector<Copy> copies(1);
@@ -342,16 +350,14 @@ Task<StagedBody> Leader::stage_at_once(const Context& context, const Destination
 
   if (!result) co_return fail(std::move(result).error().with(Outcome::not_applied));
 
-  Error lack(Code::unavailable, "a target has not taken the data");
+  Error lack(Code::unavailable, kNotTaken);
   const auto count = [&](const Copy& copy) {
     if (copy.result) {
       result->copies[copy.feed->target().name()] = *copy.result;
       return;
     }
     if (context.check() && !stop_.token().cancelled()) copy.feed->distrust();
-    lack = Error(lack.code(), lack.message())
-               .caused_by(copy.result.error())
-               .at(copy.result.error().where());
+    lack = not_taken(copy.result.error());
   };
   const auto suffices = [&] {
     const auto has_copy = [&](Feed* feed) {
@@ -365,8 +371,7 @@ Task<StagedBody> Leader::stage_at_once(const Context& context, const Destination
   std::ranges::for_each(std::span(copies).subspan(1), count);
   // The whole log would wait while a target fetches the body, or fails to.
   while (true) {
-    // A failed member is exchanged first. The write itself repeats this wait, and reports its
-    // error.
+    // A failed member is exchanged first. The write repeats this wait, and reports its error.
     if (policy_.degrades && co_await wait_for_targets(context, mode)) need = voters_.need_of(mode);
     const auto next = std::ranges::find_if(need.feeds, is_untried);
     if (suffices() || next == need.feeds.end()) break;
