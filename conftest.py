@@ -180,6 +180,12 @@ def set_test_hook(build, monkeypatch):
 
 
 @pytest.fixture
+def on_the_log(set_test_hook):
+    """Runs the groups that open later on the log, whichever core the other tests use."""
+    set_test_hook("GODWIT_TEST_CORE", "log")
+
+
+@pytest.fixture
 def godwit(build, tmp_path):
     """Runs the command line in tmp_path: `godwit("ls", "a", expect=0).stdout`."""
     return Cli(build / "godwit", tmp_path)

@@ -62,7 +62,7 @@ def test_items_with_the_same_run_id_stay_distinct_in_custom_stores(open_store):
         assert {"a", "b", "r2"} <= set(copy.list_ids())
 
 
-@pytest.mark.skipif(not IS_ON_LOG, reason="the old core refuses the second process")
+@pytest.mark.usefixtures("on_the_log")
 def test_a_second_process_takes_its_turn_without_losing_a_write(home, open_store, directory):
     with open_store(directory("copy")) as store:
         store.save({"id": "x"})

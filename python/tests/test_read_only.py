@@ -10,10 +10,9 @@ from godwit.crdt import GCounter
 from godwit.multi_primary import MultiMasterDB
 from godwit.quorum import LeaderlessDB
 from godwit.stores.replication import ReadPreference, ReplicaTarget, ReplicationConfig, ReplicationMode
-from support.cores import IS_ON_LOG
 from support.fake_s3 import FakeS3, drop_request, hold_until, refuse
 
-needs_log = pytest.mark.skipif(not IS_ON_LOG, reason="the old core's readers have no rows")
+needs_log = pytest.mark.usefixtures("on_the_log")  # The old core's readers have no rows.
 
 
 @pytest.fixture

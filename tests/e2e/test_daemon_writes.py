@@ -114,6 +114,8 @@ def test_a_stop_does_not_wait_for_a_write_to_a_hung_store(daemon, tmp_path):
             targets = [{{ store = "b", sync_timeout = "1h" }}, {{ store = "c" }}]
             health_check_timeout = "1h"
             {NO_SPURIOUS_FAILOVER}""").start(env=CREDENTIALS).wait_settled()
+        daemon.put("first?mode=sync")  # The first write can wait for the markers.
+        daemon.wait_settled()
         # Store b stops responding, so a write is still waiting when the shutdown drain ends.
         hung.rules.append(lambda _request: hold_until(released))
         write = pool.submit(daemon.request, "PUT", f"{GROUP}/objects/k?mode=sync&timeout=1h", b"x")

@@ -15,13 +15,8 @@ from support.small_disk import fill_disk
 from support.wait import eventually
 from support.webhook import Webhook, key_of, rule, subscribe
 
-pytestmark = pytest.mark.one_shard
+pytestmark = [pytest.mark.one_shard, pytest.mark.usefixtures("on_the_log")]
 NEW_BUCKETS = 'new_buckets_in = "g"\n'
-
-
-@pytest.fixture(autouse=True)
-def on_the_log(set_test_hook):
-    set_test_hook("GODWIT_TEST_CORE", "log")
 
 
 @pytest.fixture

@@ -16,12 +16,7 @@ from test_primary_nodes import (regions, test_a_killed_or_frozen_primary_is_repl
                                 test_every_gateway_serves_a_multipart_upload_that_survives_a_failover)
 from test_two_sites import cli, sites  # noqa: F401
 
-pytestmark = pytest.mark.one_shard
-
-
-@pytest.fixture(autouse=True)
-def on_the_log(set_test_hook):
-    set_test_hook("GODWIT_TEST_CORE", "log")
+pytestmark = [pytest.mark.one_shard, pytest.mark.usefixtures("on_the_log")]
 
 
 @pytest.mark.parametrize("entry", [0, 1], ids=["at_the_primary", "at_the_target"])

@@ -4,10 +4,7 @@ import pytest
 from support.commands import unwrapped
 from support.daemon import GROUP, remove_store
 
-
-@pytest.fixture(autouse=True)
-def log_core(set_test_hook):
-    set_test_hook("GODWIT_TEST_CORE", "log")
+pytestmark = pytest.mark.usefixtures("on_the_log")
 
 
 def lose_a_write(daemon, pause):

@@ -139,7 +139,7 @@ def test_a_switchover_waits_for_a_large_upload_but_a_failover_does_not(regions):
             assert (upload.result() == 200) == (command == "switchover")
 
 
-@pytest.mark.skipif(not IS_ON_LOG, reason="the old core waits for the upload, or fails it")
+@pytest.mark.usefixtures("on_the_log")
 @pytest.mark.parametrize("command", ["switchover", "failover"])
 def test_a_large_upload_outlasts_a_move_of_the_primary(regions, command):
     def body():

@@ -72,7 +72,8 @@ class MultiMasterDB:
 
     The database opens on first use or in a `with` statement. Pending replication is stored in
     `data_dir` and resumes at the next open. Processes on one machine can share the `data_dir`.
-    With `read_only`, other machines can read beside the writer. Thread-safe.
+    Other machines use `connect`. `read_only` needs the log, which is not the default core yet.
+    Thread-safe.
     """
 
     def __init__(
