@@ -201,3 +201,18 @@ def test_held_removals_are_counted_and_an_operator_applies_them(daemon, tmp_path
     daemon.wait_settled()
     assert cli("status").stdout.startswith("All is well.\n")
     assert os.listdir(tmp_path / "b") == [".godwit"]
+
+
+def test_held_removals_outlast_a_restart(daemon, tmp_path, on_the_log):
+    daemon.configure(group=INOTIFY + "max_deletes_per_hour = 1\n").start()
+    for number in range(4):
+        daemon.put(f"k{number}")
+    daemon.wait_settled()
+    for number in range(4):
+        (tmp_path / f"a/k{number}").unlink()
+    eventually(lambda: daemon.status()["removals_held"] == 3)
+    for end in daemon.stop, daemon.kill:
+        end()
+        daemon.start().cli("jobs", "sync", expect=None)
+        eventually(lambda: daemon.status()["removals_held"] == 3)
+        assert [len(list((tmp_path / store).glob("k*"))) for store in "abc"] == [0, 3, 3]

@@ -100,3 +100,35 @@ def test_two_disks_with_a_remote_node(sites):
     write(home, "without-office")
     written = {"first", "without-disk1", "without-office"}
     eventually(lambda: {path.name for path in (disk2 / "docs").iterdir()} == written)
+
+
+def start_with_two_disks(make_daemon, minio, mode):
+    """Starts `home`, whose second disk is the preferred successor, and `office`. No write degrades."""
+    sites = home, _ = place(make_daemon("home"), make_daemon("office"))
+    init(sites, "--witness", minio.store_url, "--mode", mode, env=witness_keys(minio))
+    config = home.home / "godwit.toml"
+    text = re.sub(r"(?m)^on_insufficient_acks = .*\n", "", config.read_text())
+    text = re.sub(r"(?m)^targets = .*", 'targets = [{ store = "disk2" }, { store = "office", priority = 2 }]', text)
+    config.write_text(f'{text}[stores.disk2]\nnode = "home"\nurl = "{home.home}/disk2"\n')
+    start(*sites)
+    write(home, "first")
+    wait_for_targets(home, "office", "disk2")
+    return sites
+
+
+def test_a_second_disk_is_no_automatic_successor_in_async_mode(on_the_log, make_daemon, minio):
+    home, office = start_with_two_disks(make_daemon, minio, "async")
+    eventually(lambda: {each["name"]: each["standing"] for each in home.status(MAIN)["targets"]}["office"] == "in_sync")
+    (home.home / "home/objects").rename(home.home / "home/lost")
+    write(home, "without-disk1")
+    assert office.status(MAIN)["primary"] == "office"
+
+
+def test_two_disks_of_one_node_acknowledge_no_sync_write(on_the_log, make_daemon, minio):
+    home, office = start_with_two_disks(make_daemon, minio, "sync")
+    home.godwit("switchover", "office", "--yes", "--node", "home")
+    wait_for_targets(office, "home", "disk2")
+    office.kill()
+    eventually(lambda: home.status(MAIN)["primary"] != "office")
+    eventually(lambda: home.request("GET", f"{MAIN}/objects/docs/first") == (200, b"first"))
+    assert home.request("PUT", f"{MAIN}/objects/docs/alone", b"x")[0] == 503

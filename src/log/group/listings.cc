@@ -112,11 +112,10 @@ class RowListing final : public Listing {
   Task<Page> next(const Context& context) override {
     GODWIT_CO_CHECK(context.check());
     if (freshness_ == Freshness::latest) GODWIT_CO_CHECK(co_await stores_.await_readable(context));
-    const Result<Member*> source = from_.empty() ? &stores_.local() : stores_.find(from_);
-    if (!source) co_return fail(Code::invalid_argument, source.error().message());
-    if ((*source)->replica() == nullptr)
-      co_return fail(Code::unavailable, "store '" + from_ + "' is not open");
-    Replica& replica = *(*source)->replica();
+    GODWIT_CO_TRY(Member* const source,
+                  from_.empty() ? &stores_.local() : readable_store(stores_, from_));
+    if (source->replica() == nullptr) co_return fail(Code::unavailable, "the store is not open");
+    Replica& replica = *source->replica();
     GODWIT_CO_CHECK(replica.check_readable());
     // A folder without an object is no part of the log.
     if (range_.depth == Depth::directories || !catalog::kind_of(range_.prefix).is_addressable)
@@ -154,6 +153,18 @@ class RowListing final : public Listing {
 std::unique_ptr<Listing> list_rows(ReplicaSet& stores, const ListOptions& range,
                                    Freshness freshness, const std::string& from) {
   return std::make_unique<RowListing>(stores, range, freshness, from);
+}
+
+Result<Member*> readable_store(ReplicaSet& stores, const std::string& name) {
+  const Result<Member*> member = stores.find(name);
+  if (!member) return fail(Code::invalid_argument, member.error().message());
+  if ((*member)->is_paused()) return fail(Code::precondition_failed, "the target is paused");
+  Replica* const store = (*member)->replica();
+  if (store == nullptr) return fail(Code::unavailable, "store '" + name + "' is not open");
+  // Such a store would deny the keys that it has yet to receive.
+  if (!store->sequencer().is_leading() && store->journal().applied().empty())
+    return fail(Code::unavailable, "store '" + name + "' is in initial sync");
+  return member;
 }
 
 format::Table table_of(std::string_view key) {

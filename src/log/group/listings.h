@@ -17,6 +17,9 @@ enum class Freshness : std::uint8_t {
                                                  Freshness freshness = Freshness::latest,
                                                  const std::string& from = {});
 
+/// Returns the store `name` of this process, if its catalog can serve a read.
+[[nodiscard]] Result<Member*> readable_store(ReplicaSet& stores, const std::string& name);
+
 /// Returns the table that has the addressable key `key`, or the keys with that prefix.
 [[nodiscard]] format::Table table_of(std::string_view key);
 

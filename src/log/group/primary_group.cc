@@ -438,16 +438,7 @@ Task<Member*> PrimaryGroup::source_of(const Context& context, const std::string&
     GODWIT_CO_CHECK(check_confirmed(*stores_, catalog::client_key_of(key)));
     co_return &stores_->local();
   }
-  const Result<Member*> member = stores_->find(options.from);
-  if (!member) co_return fail(Code::invalid_argument, member.error().message());
-  if ((*member)->is_paused()) co_return fail(Code::precondition_failed, "the target is paused");
-  if ((*member)->replica() == nullptr)
-    co_return fail(Code::unavailable, fmt::format("store '{}' is not open", options.from));
-  // Such a store would deny the keys that it has yet to receive.
-  Replica& store = *(*member)->replica();
-  if (!store.sequencer().is_leading() && store.journal().applied().empty())
-    co_return fail(Code::unavailable, fmt::format("store '{}' is in initial sync", options.from));
-  co_return member;
+  co_return readable_store(*stores_, options.from);
 }
 
 Task<group::ReadResult> PrimaryGroup::read(const Context& context, const std::string& key,

@@ -212,8 +212,11 @@ Task<ExternalChange> Importer::review_at_target(const Context& context, const Fi
 }
 
 Task<ExternalChange> Importer::review(const Context& context, const Finding& finding) {
-  if (!parts_.sequencer.is_leading()) co_return co_await review_at_target(context, finding);
-  if (!finding.object && finding.is_held) co_return ExternalChange::held;
+  const bool is_leading = parts_.sequencer.is_leading();
+  // A store that has just been opened may be about to lead again.
+  const bool follows = !is_leading && parts_.others != nullptr && parts_.others->has_caught_up();
+  if (!finding.object && finding.is_held && !follows) co_return ExternalChange::held;
+  if (!is_leading) co_return co_await review_at_target(context, finding);
   const ExternalChange change = finding.object ? ExternalChange::written : options_.on_delete();
   if (change == ExternalChange::kept || change == ExternalChange::held) co_return change;
   OptionalRow version;

@@ -270,7 +270,7 @@ void Journal::notify() {
 }
 
 void Journal::commit(std::uint64_t index) {
-  if (index > 0) unconfirmed_.clear();
+  if (index > 0 && !std::exchange(unconfirmed_, {}).empty()) has_work_.notify_all();
   if (std::exchange(committed_, index) < index && count_applicable() > 0) has_work_.notify_all();
 }
 
@@ -320,11 +320,11 @@ std::size_t Journal::count_applicable() const {
 
 asio::awaitable<void> Journal::run(Context context) {
   constexpr Duration kApplyPause = std::chrono::milliseconds(100);
-  const auto has_work = [this] { return count_applicable() > 0 || apply_error_; };
+  const auto has_work = [this] {
+    return count_applicable() > 0 || apply_error_ || unconfirmed_ != saved_unconfirmed_;
+  };
   while (co_await has_work_.wait_until(context, has_work)) {
-    Result<void> applied;
-    if (const std::size_t count = count_applicable(); count > 0)
-      applied = co_await apply(context, count);
+    Result<void> applied = co_await apply(context, count_applicable());
     apply_error_ = applied ? std::nullopt : std::optional(std::move(applied).error());
     notify();
     // Stuck entries may be in the log, so their bodies stay, and their names stay reserved.
@@ -339,6 +339,7 @@ Task<void> Journal::apply(const Context& context, std::size_t steps) {
     GODWIT_CO_CHECK(co_await parts_.catalog.set_unconfirmed(context, keys));
     saved_unconfirmed_ = std::move(keys);
   }
+  if (steps == 0) co_return Result<void>();
   std::vector<Pending*> entries;
   for (std::size_t i = 0; i < steps; ++i)
     std::ranges::copy(steps_[i].entries, std::back_inserter(entries));

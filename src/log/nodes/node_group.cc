@@ -85,18 +85,20 @@ asio::awaitable<std::optional<Result<T>>> NodeGroup::read_locally(
     return reads.is_leased() && !may_change(stores_.replica().journal(), key);
   };
   if (stores_.has_primary() || !(is_current() || reads.is_recent())) co_return std::nullopt;
-  const Position flushed = stores_.local().follower().last_flushed();
+  const Member& store = stores_.local();
+  const Position flushed = store.follower().last_flushed();
   const bool is_leased = is_current();
   const ReadOptions own = [&] {
     ReadOptions named = options;
-    named.from = stores_.local().name();
+    named.from = store.name();
     return named;
   }();
   Result<T> result =
       co_await promptly<T>(context, [&](const Context& brief) { return read(brief, own); });
   const bool is_final = result || result.error().code() == Code::not_found;
   // The start of another epoch applies entries that were never committed.
-  if (!is_final || stores_.local().follower().last_flushed() != flushed) co_return std::nullopt;
+  if (!is_final || &stores_.local() != &store || store.follower().last_flushed() != flushed)
+    co_return std::nullopt;
   context.world().mark(is_leased ? "a target reads under its lease"
                                  : "a target reads within max_staleness");
   if (result) result->version.region = stores_.peers().front()->options().replica.region;

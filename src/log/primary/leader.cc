@@ -75,16 +75,23 @@ Task<std::shared_ptr<void>> pass_on(const Context& context, Replica& primary,
   co_return co_await feed.stage(context, to, bytes, std::move(is_futile));
 }
 
-}  // namespace
-
-Result<void> end_write_pause(Draft& draft) {
+/// Applies `change` to the record of the epoch, and adds no row if that record stays the same.
+Result<void> change_record(Draft& draft, const std::function<void(format::EpochRecord&)>& change) {
   const std::string key(kEpochKey);
   GODWIT_TRY(const OptionalRow row, draft.rows.find({format::RECORD, key}));
   format::EpochRecord record;
-  if (!row || !record.ParseFromString(row->value()) || record.refuses_until() == 0) return {};
-  record.clear_refuses_until();
-  draft.put(record_row(key, record.SerializeAsString()));
+  if (row && !record.ParseFromString(row->value()))
+    return fail(Code::corrupted, "the record of the epoch is damaged");
+  const std::string before = record.SerializeAsString();
+  change(record);
+  if (record.SerializeAsString() != before) draft.put(record_row(key, record.SerializeAsString()));
   return {};
+}
+
+}  // namespace
+
+Result<void> end_write_pause(Draft& draft) {
+  return change_record(draft, &format::EpochRecord::clear_refuses_until);
 }
 
 Leader::Leader(World& world, Parts parts, const Policy& policy, format::EpochRecord record)
@@ -173,8 +180,9 @@ void Leader::ship(const format::Entry& entry, std::span<StagedBody> bodies) {
   if (const format::Row& row = entry.rows(0); row.key() == kEpochKey) {
     const bool is_valid = record_.ParseFromString(row.value());
     GODWIT_ASSERT(is_valid);
-    voters_.memberships.push_back(
-        {entry.position().index(), {record_.members().begin(), record_.members().end()}});
+    Names members(record_.members().begin(), record_.members().end());
+    if (members != voters_.memberships.back().members)
+      voters_.memberships.push_back({entry.position().index(), std::move(members)});
   }
   if (std::ranges::any_of(entry.rows(), &format::Row::awaits_replay)) replay_ = Replay::due;
   if (entry.has_needed_targets()) weak_[entry.position().index()] = entry.needed_targets();
@@ -658,13 +666,11 @@ asio::awaitable<void> Leader::supervise(Context context) {
     if (policy_.has_members() && members != voters_.memberships.back().members &&
         std::ranges::all_of(roster_.may_be_named(), is_kept)) {
       progress_.is_changing_members = true;
-      format::EpochRecord record = record_;
-      record.mutable_members()->Assign(members.begin(), members.end());
-      const Result<void> changed =
-          co_await replica().sequencer().submit(context, [&record](Draft& draft) {
-            draft.put(record_row(std::string(kEpochKey), record.SerializeAsString()));
-            return Result<void>();
-          });
+      const auto set_members = [&members](format::EpochRecord& record) {
+        record.mutable_members()->Assign(members.begin(), members.end());
+      };
+      const Result<void> changed = co_await replica().sequencer().submit(
+          context, [&](Draft& draft) { return change_record(draft, set_members); });
       progress_.is_changing_members = false;
       if (changed) continue;
       std::ignore = co_await context.sleep(kSuspicion / 10);  // The primary's health shows why.

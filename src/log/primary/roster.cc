@@ -43,7 +43,9 @@ Names Roster::wanted_names() const {
     const bool was_named = has_name(may_be_named_, target.name());
     bool is_fit = feed.is_in_sync() || (was_named && feed.is_promising());
     if (policy_.mode == Mode::async) {
-      is_fit = is_recent(target, parts_.naming.max_lag) && !(is_leaving_ && feed.backlog() > 0);
+      // A write of a stronger mode does not wait for a sibling.
+      is_fit = voters_.may_vote(target) && is_recent(target, parts_.naming.max_lag) &&
+               !(is_leaving_ && feed.backlog() > 0);
     } else if (policy_.has_members()) {
       const bool holds_commits = voters_.memberships.size() == 1 &&
                                  !progress_.is_changing_members && progress_.commit > 0 &&

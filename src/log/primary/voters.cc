@@ -78,9 +78,12 @@ Need Voters::need_of(Mode mode) const {
     if (counts_on(feed)) need.feeds.push_back(&feed);
   }
   need.count = policy_.has_quorum() ? policy_.min_sync_replicas : need.feeds.size();
-  // A failover drops the former primary from the members, but only `degrade` permits a lone copy.
-  if (policy_.has_members() && !policy_.degrades && need.count < policy_.min_sync_replicas)
-    need.count = std::max(need.count, std::min(policy_.min_sync_replicas, expected().size()));
+  // A failover drops the former primary from the members, but only `degrade` permits a lone node.
+  if (policy_.has_members() && !policy_.degrades) {
+    const auto is_away = [](const Feed* feed) { return !feed->target().is_at_home(); };
+    const std::size_t away = std::min(policy_.min_sync_replicas, count_feeds(expected(), is_away));
+    need.count += away - std::min(away, count_feeds(need.feeds, is_away));
+  }
   if (is_stronger(policy_.mode, mode))
     need.count = std::min(need.count, mode == Mode::async ? 0 : policy_.min_sync_replicas);
   return need;

@@ -188,25 +188,8 @@ class LogArchive final : public Archive {
       co_return co_await restore_lost_key(context, item.key);
     if (!row || action == ReviewAction::retry)
       co_return fail(Code::invalid_argument, fmt::format("cannot {} {}", to_string(action), id));
-    GODWIT_CO_TRY(const bool is_outdated, co_await has_later_write(context, *row));
-    if (action == ReviewAction::restore && is_outdated) {
-      co_return fail(Error(Code::precondition_failed,
-                           fmt::format("'{}' has been written since the failover", item.key))
-                         .with_hint("use --overwrite to replace the newer version"));
-    }
-    // Keep the current version only if the restored write has never replaced that version.
-    const bool archives = is_outdated || !log::is_set_aside(*row);
-    if (action != ReviewAction::drop && !row->has_body()) {
-      GODWIT_CO_TRY(const Expected current, co_await claim_current(context, item.key, archives));
-      GODWIT_CO_CHECK(co_await execute(context, {item.key, std::nullopt}, current, find));
-    } else if (action != ReviewAction::drop) {
-      const log::RowFinder find_item = [&item](const log::Rows& rows) { return rows.find(item); };
-      GODWIT_CO_TRY(const auto object, co_await group_.replica().get(context, find_item));
-      WriteParams options{.metadata = object.content.info.metadata};
-      options.lock = log::lock_of(row->attributes());
-      GODWIT_CO_TRY(options.expected, co_await claim_current(context, item.key, archives));
-      GODWIT_CO_CHECK(co_await put(context, item.key, object.content, options, find));
-    }
+    if (action != ReviewAction::drop)
+      GODWIT_CO_CHECK(co_await bring_back(context, *row, action, find));
     co_return co_await group_.replica().write(context, [&](log::Draft& draft) -> Result<void> {
       draft.erase(item);
       const bool is_repeated = action != ReviewAction::drop && log::is_set_aside(*row);
@@ -293,6 +276,31 @@ class LogArchive final : public Archive {
   }
 
  private:
+  /// Makes the write of the review item `row` current.
+  Task<void> bring_back(const Context& context, const log::format::Row& row, ReviewAction action,
+                        const objects::FindBucket& find) {
+    const log::RowKey item = log::RowKey::of(row);
+    const Error written = Error(Code::precondition_failed,
+                                fmt::format("'{}' has been written since the failover", item.key))
+                              .with_hint("use --overwrite to replace the newer version");
+    GODWIT_CO_TRY(const bool is_outdated, co_await has_later_write(context, row));
+    if (action == ReviewAction::restore && is_outdated) co_return fail(written);
+    // Keep the current version only if the restored write has never replaced that version.
+    const bool archives = is_outdated || !log::is_set_aside(row);
+    GODWIT_CO_TRY(const Expected current, co_await claim_current(context, item.key, archives));
+    // The claimed version may be a write that has arrived since the first check.
+    GODWIT_CO_TRY(const bool is_outdated_now, co_await has_later_write(context, row));
+    if (is_outdated_now && !is_outdated) co_return fail(written);
+    if (!row.has_body())
+      co_return co_await execute(context, {item.key, std::nullopt}, current, find);
+    const log::RowFinder find_item = [&item](const log::Rows& rows) { return rows.find(item); };
+    GODWIT_CO_TRY(const auto object, co_await group_.replica().get(context, find_item));
+    WriteParams options{.metadata = object.content.info.metadata};
+    options.lock = log::lock_of(row.attributes());
+    options.expected = current;
+    co_return co_await put(context, item.key, object.content, options, find);
+  }
+
   Task<bool> has_later_write(const Context& context, const log::format::Row& item) {
     return group_.replica().catalog().read(
         context, [&item](const log::Rows& rows) { return is_superseded(rows, item); });
