@@ -24,7 +24,9 @@ namespace godwit {
 
 /// Describes a job that replaces or deletes the object `key`, and syncs up to `size` bytes.
 [[nodiscard]] inline BlockingCall change_of(const std::string& key, Bytes size = 0) {
-  return {.traffic = is_health_check_key(key) ? Traffic::health_checks : Traffic::writes,
+  // A late segment of the log makes a store unhealthy, so it must not queue behind the bodies.
+  const bool shows_health = is_health_check_key(key) || internal_name(key).starts_with("log/");
+  return {.traffic = shows_health ? Traffic::health_checks : Traffic::writes,
           .names = {key},
           .if_abandoned = Outcome::unknown,
           .size = size};
