@@ -363,6 +363,10 @@ Task<PutResult> Bodies::copy_pieces(const Context& context, std::span<const Piec
     co_return Result<void>();
   };
   auto copied = co_await for_each_index(context.world(), parts.size(), kConcurrentParts, copy);
+  // SeaweedFS rejects some correct sources. A stream also fails if the source has really changed.
+  if (!copied && copied.error().code() == Code::precondition_failed)
+    copied = fail(
+        Error(Code::unsupported, "the store refuses to copy a part").caused_by(copied.error()));
   Result<PutResult> written = copied ? co_await multipart.complete(context, *upload, parts, options)
                                      : fail(std::move(copied).error().with(Outcome::not_applied));
   // `godwit prune uploads` removes the upload if this fails too.
