@@ -525,8 +525,10 @@ GroupStatus PrimaryGroup::status() const {
     };
     const std::vector<Member*> members = stores_->members();
     const auto subject = std::ranges::find_if(members, is_subject);
-    status.background_failures.push_back(
-        {subject == members.end() ? "" : (*subject)->name(), activity.work, since, error});
+    const std::string store = subject == members.end() ? "" : (*subject)->name();
+    const auto target = std::ranges::find(status.targets, store, &TargetStatus::name);
+    if (target != status.targets.end() && target->is_full) continue;  // That explains the failure.
+    status.background_failures.push_back({store, activity.work, since, error});
   }
   return status;
 }

@@ -54,7 +54,11 @@ TargetStatus status_of_target(const Peer& store, const StoreReport& report) {
   status.is_leaving = store.is_leaving;
   status.reads_locally = report.reads_locally && store.is_available();
   if (store.is_paused()) status.state = State::paused;
-  if (const Error* const fault = store.fault()) status.last_error = fault->to_string();
+  if (const Error* const fault = store.fault()) {
+    status.last_error = fault->to_string();
+    // The store responds, and `is_full` has the better remedy.
+    if (fault->code() == Code::no_space && status.is_full) status.health = Health::healthy;
+  }
   return status;
 }
 
