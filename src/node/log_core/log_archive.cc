@@ -83,6 +83,18 @@ bool is_lost(const log::Installer::Refusal& refusal) {
   return refusal.error.code() == Code::corrupted && refusal.lacks_current;
 }
 
+/// Installs the refused `key` now. Errors: the new refusal; timed_out while the attempt continues.
+Task<void> retry_install(const Context& context, log::Installer& installer,
+                         const std::string& key) {
+  installer.schedule(key);
+  const Context limited = context.with_timeout(std::chrono::seconds(20));
+  const Result<void> done = co_await installer.wait_until_done(limited, key);
+  if (!done) co_return fail(Error(done.error()).with_context("the retry has not ended yet"));
+  const auto refusal = installer.refusals().find(key);
+  if (refusal == installer.refusals().end()) co_return Result<void>();
+  co_return fail(refusal->second.error);
+}
+
 /// Adds the names without a copy to `items`.
 void add_omissions(const std::map<std::string, Omissions>& by_store, const ReviewQuery& query,
                    std::vector<ReviewItem>& items) {
@@ -175,13 +187,8 @@ class LogArchive final : public Archive {
     const bool is_refused =
         refusing != nullptr && refusing->installer().refusals().contains(item.key);
     if (!row && !is_refused) co_return fail(Code::not_found, "no review item has the ID " + id);
-    if (is_refused && action == ReviewAction::retry) {
-      refusing->installer().schedule(item.key);
-      // The list shows whether the key is refused again.
-      const Context limited = context.with_timeout(std::chrono::seconds(5));
-      std::ignore = co_await refusing->installer().wait_until_done(limited, item.key);
-      co_return Result<void>();
-    }
+    if (is_refused && action == ReviewAction::retry)
+      co_return co_await retry_install(context, refusing->installer(), item.key);
     if (id.starts_with("removal/") && action == ReviewAction::drop)
       co_return co_await remove_lost_key(context, item.key, find);
     if (id.starts_with("removal/") && action == ReviewAction::restore)
