@@ -18,7 +18,8 @@ using format::Location;
 constexpr Duration kMinRefusalPause = std::chrono::seconds(10);
 constexpr Duration kMaxRefusalPause = std::chrono::minutes(10);
 /// After this many failed passes in a row, any error of a working store counts as a refusal.
-constexpr int kFailuresBeforeRefusal = 2;
+/// Writers and initial syncs wait for that verdict.
+constexpr std::uint32_t kAttemptsBeforeRefusal = 4;
 
 /// Returns true if a retry of the request is unlikely to succeed soon.
 bool is_lasting(const Error& error) {
@@ -251,11 +252,18 @@ class Installer::Pass {
     Work& work = installer_.work_.at(key_);
     if (!is_lasting(executed.error())) {
       // Some stores refuse an object with the same error as when they fail altogether.
-      if (work.failures < kFailuresBeforeRefusal || executed.error().code() == Code::no_space)
+      const InstallRetries retries = *installer_.options_.retries;
+      const int left =
+          static_cast<int>(std::min(retries.attempts, kAttemptsBeforeRefusal)) - work.failures - 1;
+      const bool has_usual_delay = retries.delay == InstallRetries().delay;
+      if ((left > 1 && has_usual_delay) || executed.error().code() == Code::no_space)
         co_return executed;
       const bool answers = (co_await parts_.store.head(context_, replica::kMarkerKey)).has_value();
+      if (answers && left > 0 && !has_usual_delay)
+        work.retry_delay = std::min(retries.delay * (1 << work.failures), retries.max_delay);
       // The store may have returned just now, so it must also have answered before the request.
-      if (!std::exchange(work.has_store_answered, answers) || !answers) co_return executed;
+      if (!std::exchange(work.has_store_answered, answers) || !answers || left > 0)
+        co_return executed;
     }
     World& world = context_.world();
     const WallTime since = *(work.refused_since = work.refused_since.value_or(world.wall_now()));

@@ -114,7 +114,8 @@ asio::awaitable<void> Installer::install(Context context, std::string key) {
     // A copy that does not fit fills the store, so other writes need a long pause in between.
     const Duration spent =
         next.error().code() == Code::no_space ? world_.mono_now() - begun : Duration();
-    set_due(key, work, world_.mono_now() + std::max(kRetryPause, 10 * spent));
+    const Duration pause = std::exchange(work.retry_delay, {}).value_or(kRetryPause);
+    set_due(key, work, world_.mono_now() + std::max(pause, 10 * spent));
   } else if (work.changed != change) {
     refused_.erase(key);  // Any refusal concerns the previous state.
     set_due(key, work, next_burst(world_));
@@ -168,13 +169,13 @@ void Installer::inherit(const std::string& key) {
   if (!options_.has_other_writers) schedule(key);
 }
 
-void Installer::revisit(const std::string& key) {
+void Installer::revisit(const std::string& key, Start start) {
   const auto [entry, is_new] = work_.try_emplace(key);
   Work& work = entry->second;
   work.changed = ++changes_;
   not_installed_.insert(key);
   refused_.erase(key);
-  const MonoTime due = next_burst(world_);
+  const MonoTime due = start == Start::at_once ? world_.mono_now() : next_burst(world_);
   if (is_new || work.due > due) set_due(key, work, due);
 }
 

@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <map>
+#include <memory>
 #include <set>
 
 #include "godwit/types.h"
@@ -42,12 +43,22 @@ struct Finding {
 /// godwit.
 [[nodiscard]] Error blame_store(Error error);
 
+/// How the installer repeats a request that fails although the store works.
+struct InstallRetries {
+  /// The store has refused the key after this many attempts, or after four. Retries then slow down.
+  std::uint32_t attempts = 4;
+  Duration delay = std::chrono::seconds(1);  ///< doubles with each attempt
+  Duration max_delay = std::chrono::minutes(1);
+};
+
 struct InstallerOptions {
   Duration late_write_window = std::chrono::minutes(1);
   bool has_other_writers = false;  ///< Examine each name before it is changed.
   /// Another program's write counts even while the store is a target. Also examines each name.
   bool submits_changes = false;
   std::size_t max_concurrent_keys = 64;
+  /// Shared, so that a reload reaches a running installer.
+  std::shared_ptr<InstallRetries> retries = std::make_shared<InstallRetries>();
   /// Learns the key and the start of each successful pass.
   std::function<void(const std::string& key, MonoTime begun)> on_pass = {};
 };
@@ -76,8 +87,9 @@ class Installer {
 
   /// Reports a write of `key`, which outranks any object that appears before its install.
   void schedule(const std::string& key);
+  enum class Start : std::uint8_t { next_burst, at_once };
   /// Reports any other change of the bodies of `key`.
-  void revisit(const std::string& key);
+  void revisit(const std::string& key, Start start = Start::next_burst);
   /// Schedules a key whose locations in the catalog may be outdated, also by a request that can
   /// arrive until `late_until`.
   void doubt(const std::string& key, MonoTime late_until = {});
@@ -179,6 +191,7 @@ class Installer {
     int failures = 0;                 ///< of passes, since the last complete one
     bool has_store_answered = false;  ///< after the last of those failures
     std::optional<WallTime> refused_since;
+    std::optional<Duration> retry_delay;  ///< if the last failure concerns only this key
     bool is_awaited = false;
     /// The last pass has failed to commit a review. A close does not wait for such a key.
     bool awaits_review = false;

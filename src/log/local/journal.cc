@@ -42,6 +42,19 @@ std::set<std::string> written_keys(std::span<const Committed* const> pieces) {
   return keys;
 }
 
+/// Returns the keys that another store has imported. Their only copy lasts until
+/// the other program writes again.
+std::set<std::string> imported_keys(std::span<const Committed* const> pieces) {
+  std::set<std::string> keys;
+  for (const Committed* const piece : pieces) {
+    if (piece->entry.kind() != format::Entry::IMPORT || !piece->entry.is_received()) continue;
+    for (const format::Row& row : piece->entry.rows()) {
+      if (row.table() == format::OBJECT && row.has_body()) keys.insert(row.key());
+    }
+  }
+  return keys;
+}
+
 }  // namespace
 
 Journal::Journal(Parts parts) : parts_(std::move(parts)) {
@@ -376,6 +389,7 @@ Task<void> Journal::apply(const Context& context, std::size_t steps) {
   GODWIT_CO_TRY(const auto keys, co_await parts_.catalog.apply(context, pieces, passed));
   for (std::string& spare : replaced) parts_.installer.discard(std::move(spare));
   const std::set<std::string> written = written_keys(pieces);
+  const std::set<std::string> imported = imported_keys(pieces);
   for (Pending* const entry : entries) {
     for (const Committed& piece : entry->pieces) finish(piece);
     retire(*entry);
@@ -393,6 +407,7 @@ Task<void> Journal::apply(const Context& context, std::size_t steps) {
     written.contains(key) ? parts_.installer.schedule(key) : parts_.installer.revisit(key);
     if (is_inherited) parts_.installer.doubt(key);
   }
+  for (const std::string& key : imported) parts_.installer.revisit(key, Installer::Start::at_once);
   parts_.on_applied();
   co_return Result<void>();
 }

@@ -176,6 +176,7 @@ void Member::set_limits(const MemberOptions& options) {
   options_.workers = options.workers;
   options_.sync_timeout = options.sync_timeout;
   options_.bandwidth = options.bandwidth;
+  *options_.replica.installer.retries = *options.replica.installer.retries;
   if (follower_) follower_->set_bandwidth(options.bandwidth);
 }
 

@@ -118,8 +118,11 @@ log::MemberOptions member_options_of(const GroupConfig& config, const StoreConfi
                   .store = store.name,
                   .region = store.region,
                   .installer = {.late_write_window = config.late_write_window,
-                                .submits_changes = submits_changes &&
-                                                   config.topology == Topology::primary_replica}},
+                                .submits_changes =
+                                    submits_changes && config.topology == Topology::primary_replica,
+                                .retries = std::make_shared<log::InstallRetries>(
+                                    store.max_retry_attempts, store.retry_delay,
+                                    store.max_retry_delay)}},
       .is_read_replica = store.is_read_replica,
       .priority = store.priority,
       .workers = store.workers,
