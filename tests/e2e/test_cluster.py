@@ -17,6 +17,7 @@ import pytest
 
 from support import etcd
 from support.commands import unwrapped
+from support.cores import IS_ON_LOG
 from support.daemon import NO_SPURIOUS_FAILOVER, block_key
 from support.gateway import KEY_SECTION
 from support.wait import DEFAULT_TIMEOUT, eventually
@@ -387,16 +388,31 @@ def test_every_admin_command_works_through_a_target(cluster):
                ignoring=(IndexError,))
     assert last_purge("sgp1")["key"] == "operate token via nyc3"
 
+    def field(number, value):
+        """Encodes a short field of Protocol Buffers."""
+        return bytes([number << 3 | 2, len(value)]) + value
+
+    def administer(target, permit=b""):
+        envelope = b"\0" * 5 + b"\3GET" + bytes([len(target)]) + target.encode() + b"\0" * 5  # http/envelope.cc
+        call, body = "admin/request", b""
+        if IS_ON_LOG:  # A frame with a Sender and a Forwarded<EnvelopeCall> of log/nodes/wire.h.
+            arguments = field(1, field(1, b"fra1")) + field(2, field(1, field(1, envelope)) + field(4, permit))
+            call, body = "admin", b"+%08d" % len(arguments) + arguments
+        with contextlib.closing(http.client.HTTPSConnection(nyc3.host, 7071, context=nyc3.tls)) as link:
+            link.request("POST", f"/main/nyc3/{call}", body,
+                         {"Authorization": "Bearer " + cluster.secret("nodes_token"),
+                          "X-Godwit-Protocol": "1-999", "X-Godwit-From": "fra1",
+                          "X-Godwit-Arguments": base64.b64encode(envelope)})
+            return link.getresponse().read()
+
     # The nodes' token authorizes only forwardable routes, and only for its own group.
     nyc3.tls.load_cert_chain(cluster.home / "fra1/node.pem")
+    permit = b""
+    if IS_ON_LOG:  # A permit has a deadline on the receiver's clock, whose process each response names.
+        process = re.search(rb"(?s)nyc3\x12.(\x08[\x80-\xff]*.)", administer("/"))[1]
+        permit = b"\x08\x01" + field(2, process + b"\x10" + b"\xff" * 8 + b"\x0f")
     for target in ("/api/v1/keys", "/api/v1/groups/other/review", "/.call/buckets", "/.call/review"):
-        envelope = b"\0" * 5 + b"\3GET" + bytes([len(target)]) + target.encode() + b"\0" * 5  # http/envelope.cc
-        with contextlib.closing(http.client.HTTPSConnection(nyc3.host, 7071, context=nyc3.tls)) as link:
-            link.request("POST", "/main/nyc3/admin/request", b"",
-                         {"Authorization": "Bearer " + cluster.secret("nodes_token"),
-                          "X-Godwit-Protocol": "1-99", "X-Godwit-From": "fra1",
-                          "X-Godwit-Arguments": base64.b64encode(envelope)})
-            assert b"cannot be forwarded" in link.getresponse().read()
+        assert b"cannot be forwarded" in administer(target, permit)
 
 
 def test_link_names_the_node_if_the_s3_endpoint_listens_on_all_addresses(daemon):

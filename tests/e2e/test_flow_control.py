@@ -159,14 +159,18 @@ def test_a_delete_reaches_a_full_target_behind_failing_writes(daemon, target):
         return sum(each.method == "PUT" and each.key.startswith("new/")
                    for each in list(target.requests))
 
+    def fits_reserve(key):
+        """The log's segments carry the delete, and get the room of the reserve."""
+        return key.startswith(".godwit/log/") and ".godwit/reserve" not in target.memory.buckets["bucket"].objects
+
     daemon.put("old")
     eventually(lambda: "old" in keys_of(target))
     target.rules.append(lambda each: each.method == "PUT" and "old" in keys_of(target)
-                        and refuse(403, "QuotaExceeded"))
+                        and not fits_reserve(each.key) and refuse(403, "QuotaExceeded"))
     for number in range(200):
         daemon.put(f"new/{number}")
     eventually(lambda: refusals() >= 400)
-    assert "cannot replicate a write yet" in daemon.log()
+    assert ("cannot install objects" if IS_ON_LOG else "cannot replicate a write yet") in daemon.log()
     assert request(daemon, "DELETE", "old")[0] == 200
     eventually(lambda: keys_of(target) == {f"new/{number}" for number in range(200)})
 

@@ -9,7 +9,7 @@ import pytest
 
 from support import aws_chunked
 from support.clock import instant_between_writes
-from support.cores import old_core_only
+from support.cores import IS_ON_LOG, old_core_only
 from support.daemon import GROUP
 from support.gateway import (MIB, b64, etag_of, noise, raises_s3_error, with_ceph_as_target_too,
                              with_directory_or_ceph, with_each_primary)
@@ -158,6 +158,8 @@ def test_copies_and_batch_deletes(gateway):
     result = s3.delete_objects(Bucket="bucket",
                                Delete={"Objects": [{"Key": name} for name in keys]})
     assert [entry["Key"] for entry in result["Deleted"] + result["Errors"]] == keys
+    if IS_ON_LOG:  # A target has the deletes, but applies them a moment later.
+        gateway.daemon.wait_settled()
     assert [gateway.list_store(store) for store in gateway.stores] == [{}] * 3
 
 

@@ -117,12 +117,17 @@ def test_locked_versions_outlive_direct_overwrites_while_data_dir_is_lost(gatewa
         path.write_bytes(b"same")
     gateway.start()
     sizes = [1, 4, 4, 4, 12, 13]
-    if IS_ON_LOG:  # There, a start needs no scan, and equal bytes are no new version.
+    if IS_ON_LOG:
+        # There, a start needs no scan, and equal bytes are no new version. The replayed put of "k"
+        # may still await its install, so that the other program's object goes to review.
         gateway.daemon.cli("jobs", "sync")
-        sizes.remove(4)
+        sizes = [1, 4, 12, 13]
+        eventually(lambda: re.search(r" 4 B +conflict/\S+/k ", gateway.daemon.cli("review", expect=(0, 1)).stdout))
+        installed(gateway.home / "dir/k", b"null version")
     eventually(lambda: sorted(each["Size"] for each in versions(gateway)) == sizes)
     assert gateway.get("other", VersionId=older) == b"older version"
-    gateway.s3.delete_object(**K, VersionId="null")
+    if not IS_ON_LOG:
+        gateway.s3.delete_object(**K, VersionId="null")
     assert gateway.get("k") == b"null version"
     assert_locked(gateway, "null")
 

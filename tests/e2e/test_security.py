@@ -16,9 +16,11 @@ from cryptography import x509
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, load_pem_private_key
 
+from support.cores import IS_ON_LOG
 from support.daemon import CONNECTION_ERRORS, GROUP, make_certificate, write_private
 from support.fake_s3 import CREDENTIALS, FakeS3, refuse
 from support.gateway import KEY, MIB, SECRET, client_of, raises_s3_error
+from support.plain_files import installed
 from support.ports import reserve_port
 from support.sick_disk import SickDisk
 from support.wait import DEFAULT_TIMEOUT, eventually
@@ -171,7 +173,12 @@ def test_a_stalled_upload_does_not_block_a_switchover(gateway, hold, port):
         connection.sendall(bytes(30 * MIB))  # More than the buffers hold, so the write has begun.
         move = {"to": "dir2", "dry_run": False, "max_wait": "1s"}
         eventually(lambda: daemon.request("POST", f"{GROUP}/switchover", move)[0] == 200)
-        assert connection.recv(12) == b"HTTP/1.1 503"
+        if IS_ON_LOG:  # The upload outlasts the move, and blocks no write.
+            gateway.put("other")
+            connection.sendall(bytes(30 * MIB))
+            connection.shutdown(socket.SHUT_RDWR)
+        else:
+            assert connection.recv(12) == b"HTTP/1.1 503"
     with raises_s3_error(404, "NoSuchKey"):
         gateway.get("k")
 
@@ -202,10 +209,14 @@ def test_incomplete_uploads_expire(gateway, primary):
 
 def test_an_upload_that_cannot_expire_appears_in_the_status(gateway):
     with with_bucket_as_primary(gateway, s3='upload_expiry = "2s"\n') as s3:
-        s3.rules.append(lambda request: "delete" in request.query and b"/uploads/" in request.body
+        folder = "/bodies/" if IS_ON_LOG else "/uploads/"
+        s3.rules.append(lambda request: (("delete" in request.query and folder.encode() in request.body)
+                                         or (IS_ON_LOG and request.method == "DELETE" and folder in request.key))
                         and refuse(403, "AccessDenied"))
-        gateway.create_upload("k")
-        eventually(lambda: "cannot expire incomplete uploads"
+        upload = gateway.create_upload("k")
+        if IS_ON_LOG:  # There, only the parts are objects.
+            gateway.upload_part(upload, 1, b"part")
+        eventually(lambda: ("cannot delete replaced data" if IS_ON_LOG else "cannot expire incomplete uploads")
                    in repr(gateway.daemon.status()["attention"]))
         s3.rules.clear()
         eventually(lambda: not gateway.daemon.status()["attention"])
@@ -280,20 +291,26 @@ def test_a_service_that_miscopies_parts_gets_them_streamed(gateway, key):
         # Once the upload's parts are gone, the target has to copy the object itself.
         objects = s3.memory.buckets["bucket"].objects
         eventually(lambda: not any("/.godwit/parts/" in name for name in list(objects)))
+        tried = list(copies)
         copies.clear()
         assert gateway.daemon.request("POST", f"{GROUP}/targets/b/resume")[0] == 204
         eventually(lambda: f"b/{key}" in objects, timeout=30)
-        assert bool(copies) == (key == "plain")
+        if IS_ON_LOG:  # Each store assembles its own parts, whose names do not depend on the key.
+            eventually(lambda: f"a/{key}" in objects)
+            assert tried or copies
+            gateway.daemon.wait_settled().verify("--level", "content")
+        else:
+            assert bool(copies) == (key == "plain")
 
 
 def test_names_that_a_store_could_rewrite_are_reserved_too(gateway):
     gateway.start()
     for name in ("godwit_coding", "Godwit.Coding"):
-        gateway.put("s3", Metadata={name: "dropped", "other": "kept"})
+        gateway.put("s3", name.encode(), Metadata={name: "dropped", "other": "kept"})
         headers = {f"X-Godwit-Meta-{name}": "dropped", "X-Godwit-Meta-Other": "kept"}
-        assert gateway.daemon.request("PUT", f"{GROUP}/objects/api", b"1", headers)[0] == 200
+        assert gateway.daemon.request("PUT", f"{GROUP}/objects/api", name.encode(), headers)[0] == 200
         for key in ("s3", "api"):
-            path = gateway.home / "dir" / key
+            path = installed(gateway.home / "dir" / key, name.encode())
             stored = b"".join(os.getxattr(path, attribute) for attribute in os.listxattr(path))
             assert b"kept" in stored and b"dropped" not in stored
     with raises_s3_error(400, "InvalidRequest"):
@@ -348,20 +365,31 @@ def test_request_ids_do_not_reveal_the_state_of_a_mersenne_twister(gateway):
 
 
 def test_errors_do_not_name_the_stores(gateway):
-    def message(method, target):
+    def message(method, target, body=b""):
         with contextlib.closing(gateway.connect()) as connection:
-            connection.request(method, target, b"", gateway.sign(method, target))
+            connection.request(method, target, body, gateway.sign(method, target))
             return re.search("<Message>(.*)</Message>", connection.getresponse().read().decode())[1]
 
     gateway.stores["dir"] += "?escape_keys=no"
     gateway.start().put("file")
-    messages = [message("GET", "/bucket/missing"), message("PUT", "/bucket/file/below")]
+    messages = [message("GET", "/bucket/missing")]
+    if IS_ON_LOG:  # A refused name fails no write, but a lost body fails a read.
+        gateway.put("lost", bytes(MIB))
+        for store in ("dir", "dir2"):
+            installed(gateway.home / store / "lost")
+        gateway.daemon.wait_settled().request("POST", f"{GROUP}/targets/rocks/pause")
+        for store in ("dir", "dir2"):
+            (gateway.home / store / "lost").unlink()
+        messages.append(message("GET", "/bucket/lost"))
+    else:
+        messages.append(message("PUT", "/bucket/file/below"))
     gateway.daemon.kill()
     gateway.daemon.data_dir = gateway.home / "other-data"
     gateway.stores = {"new": f"file://{gateway.home}/new"}
     with with_bucket_as_primary(gateway) as s3:
-        s3.rules.append(lambda request: "denied" in repr(request) and refuse(403, "AccessDenied"))
-        messages += [message("GET", "/bucket/missing"), message("PUT", "/bucket/denied")]
+        s3.rules.append(lambda request: b"denied" in request.body and refuse(403, "AccessDenied"))
+        body = b"denied" * 20_000  # too large for a segment of the log
+        messages += [message("GET", "/bucket/missing"), message("PUT", "/bucket/denied", body)]
     assert [text for text in messages if re.search(r"/tmp|://|127\.0", text)] == []
     assert "AccessDenied" in gateway.daemon.log()
 
