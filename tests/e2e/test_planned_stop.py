@@ -12,12 +12,13 @@ from support.wait import eventually
 
 pytestmark = pytest.mark.slow
 KEYS = [f"{bucket_in(shard, 2)}/backlog" for shard in range(2)]
+BODY = b"backlog" * 20_000  # Is too large to travel inside the log.
 # A starved daemon keeps its role, and no target falls behind by itself.
 SETTINGS = 'failover_check_timeout = "10s"\nfailover_detection_window = "20s"\nmax_failover_lag = "1h"\n'
 
 
 def delay_backlog(request):
-    return request.method == "PUT" and "backlog" in request.key and refuse(503, "SlowDown")
+    return request.method == "PUT" and request.body == BODY and refuse(503, "SlowDown")
 
 
 def assert_no_failover(target, group=GROUP):
@@ -29,7 +30,7 @@ def assert_no_failover(target, group=GROUP):
 
 def assert_served(node, group=GROUP):
     for key in KEYS:
-        eventually(lambda: node.request("GET", f"{group}/objects/{key}") == (200, b"x"),
+        eventually(lambda: node.request("GET", f"{group}/objects/{key}") == (200, BODY),
                    ignoring=CONNECTION_ERRORS)
 
 
@@ -52,7 +53,7 @@ def test_no_shard_fails_over_until_the_targets_have_caught_up(make_daemon, etcd,
             if is_killed:  # An unfinished upload keeps the daemon in the first step of its drain.
                 upload.request("PUT", f"{group}/objects/slow/k", b"x", {"Content-Length": "2"})
             for key in KEYS:
-                primary.put(f"{key}?mode=async", group=group)
+                primary.put(f"{key}?mode=async", BODY, group=group)
             primary.send_signal(signal.SIGTERM)
             if is_killed:
                 eventually(lambda: primary.log().count("automatic failover waits") == 2)
@@ -85,7 +86,7 @@ def test_the_next_owner_of_a_shard_continues_the_stop(build, tmp_path, monkeypat
         group.wait_settled()
         store.rules.append(delay_backlog)
         for key in KEYS:
-            first.put(f"{key}?mode=async")
+            first.put(f"{key}?mode=async", BODY)
         second.start()
         eventually(lambda: second in group.owners())
         assert first.stop() == 0

@@ -8,9 +8,18 @@ namespace godwit::log {
 
 using namespace std::chrono_literals;
 
+namespace {
+
+Error vetoed() {
+  return {Code::unavailable,
+          "the primary was stopped, and the targets may lack acknowledged writes"};
+}
+
+}  // namespace
+
 Task<void> NodeSet::Moves::act() {
   if (set_.duty_ != Duty::following && set_.duty_epoch_ != from_.epoch) co_await resign();
-  set_.update_members();
+  update_members();
   Member& front = set_.front();
   GODWIT_CO_CHECK(check_not_displaced(set_.members_));
   if (set_.has_primary() && set_.duty_ == Duty::following) {
@@ -39,7 +48,29 @@ Task<void> NodeSet::Moves::act() {
     if (!begun && !from_.successor.empty()) GODWIT_CO_CHECK(co_await consider_offer());
     co_return begun;
   }
+  co_await (set_.is_draining_ ? set_veto() : lift_veto());
   co_return co_await (from_.successor.empty() ? return_role() : consider_offer());
+}
+
+/// Makes `local` the primary, or else a working store, and closes the stores that have left.
+void NodeSet::Moves::update_members() {
+  const auto rank = [this](const Member& store) {
+    return std::tuple(store.replica() != nullptr, store.name() == set_.state().primary,
+                      !store.is_leaving, store.is_readable(), !store.is_filling(),
+                      !store.options().is_read_replica, &store == set_.local_);
+  };
+  Member& best = *std::ranges::max_element(set_.members_, {}, rank);
+  if (!set_.leader_ && std::exchange(set_.local_, &best) != &best) {
+    set_.reads_.set_store(best);
+    if (set_.observers_.on_epoch) set_.observers_.on_epoch();
+  }
+  for (auto next = set_.members_.begin(); next != set_.members_.end();) {
+    const auto member = next++;
+    if (member->has_seat || !member->is_leaving || &*member == set_.local_) continue;
+    set_.former_members_.splice(set_.former_members_.end(), set_.members_, member);
+    set_.update_targets();
+    member->close_soon(Member::Sequel::leave);
+  }
 }
 
 asio::awaitable<void> NodeSet::Moves::resign() {
@@ -255,6 +286,8 @@ Task<MoveReport> NodeSet::Moves::appoint(const Move& move) {
       return fail(Error(Code::precondition_failed, "the group's state has changed meanwhile")
                       .with(Retry::later));
     }
+    if (!is_own && move.options.automatic && state.veto.is_set) return fail(vetoed());
+    state.veto = {};
     Names named = named_in(state);
     if (move.keeps_name) named.push_back(state.primary);
     state.count_move(move.options, set_.world_.wall_now());
@@ -318,6 +351,7 @@ Task<MoveReport> NodeSet::Moves::stay(const MoveOptions& options) {
 Result<void> NodeSet::Moves::check_automatic_failover() const {
   if (!set_.policy().fails_over) return fail(Code::unavailable, "automatic failover is off");
   if (from_.failover_is_paused) return fail(Code::unavailable, "an operator has paused failovers");
+  if (from_.veto.is_set) return fail(vetoed());
   if (!set_.roles_.is_shared())
     return fail(Code::unavailable, "the group has neither a witness nor etcd");
   // The nodes of a new group start one by one, so the primary may simply not be up yet.
@@ -422,6 +456,105 @@ Task<void> NodeSet::Moves::return_role() {
   set_.failures_.report({"switch over", to}, moved);
   set_.switchover_due_ = moved ? kNoDeadline : set_.world_.mono_now() + 1min;
   co_return Result<void>();
+}
+
+// A planned stop. The veto begins with the stop, so a kill during the drain loses nothing. If the
+// targets do not catch up in time, the primary's next process lifts the veto. Any move ends it too.
+
+/// Returns the stores of other nodes that have the protected writes, with their bodies. Those are
+/// the writes of the earlier epochs, and during a stop also the acknowledged writes of this epoch.
+asio::awaitable<std::vector<Candidate>> NodeSet::Moves::find_holders() {
+  const std::shared_ptr<Leader> leader = set_.leader_;
+  if (!leader || !leader->has_committed()) co_return std::vector<Candidate>();
+  const bool is_async = set_.policy().mode == Mode::async;
+  Position goal = leader->last_visible();
+  if (!is_async) goal.index = leader->roster().progress().last_weak;
+  if (!set_.is_draining_) goal.index = 0;
+  const Result<LogState> own = co_await leader->primary().describe(context());
+  Names holders;
+  const auto describe = [&](const Context& limited, Peer& store) -> Task<LogState> {
+    GODWIT_CO_TRY(LogState log, co_await store.describe(limited));
+    // A target completes a write of a weaker mode without the body, which follows later.
+    const Position& reached = is_async ? log.complete : log.applied;
+    const bool has_bodies = is_async || (own && log.missing_bodies <= own->missing_bodies);
+    if (store.is_remote() && !log.is_filling && has_bodies && reached.epoch == goal.epoch &&
+        reached.index >= goal.index)
+      holders.push_back(store.name());
+    co_return log;
+  };
+  std::vector<Candidate> stores = co_await ask_all(describe);
+  std::erase_if(stores, [&](const Candidate& store) { return !has_name(holders, store.name); });
+  co_return stores;
+}
+
+asio::awaitable<void> NodeSet::Moves::record_veto(bool is_set) {
+  if (set_.lease_.coordinator_error() && !set_.has_stopped_) co_return;  // `act` tries again.
+  const Roles::Edit edit = [&](GroupState& state) -> Result<void> {
+    if (state.epoch != from_.epoch) return fail(primary_has_moved());
+    state.veto.is_set = is_set;
+    return {};
+  };
+  const Context limited = context().with_timeout(set_.lease_.patience());
+  const Result<void> recorded = co_await set_.roles_.change(limited, edit);
+  set_.failures_.report({"record a planned stop", ""}, recorded);
+  if (!recorded) co_return;
+  set_.failures_.sink().write(
+      LogLevel::info,
+      is_set ? "automatic failover waits until the targets hold all acknowledged writes"
+             : "automatic failover no longer waits for the targets",
+      {});
+}
+
+asio::awaitable<void> NodeSet::Moves::set_veto() {
+  // A primary whose store has failed is replaced whether or not its node stops.
+  if (set_.state().veto.is_set || !set_.leader_ || !set_.front().is_available() ||
+      !set_.policy().fails_over || !set_.roles_.is_shared())
+    co_return;
+  if (set_.policy().mode == Mode::async || set_.leader_->roster().progress().last_weak > 0)
+    co_await record_veto(/*is_set=*/true);
+}
+
+asio::awaitable<void> NodeSet::Moves::lift_veto() {
+  if (!set_.state().veto.is_set) co_return;
+  const bool was_draining = set_.is_draining_;
+  const std::vector<Candidate> holders = co_await find_holders();
+  const Policy& policy = set_.policy();
+  const auto may_take_over = [&](const Candidate& store) {
+    return policy.has_quorum() || set_.state().member(store.name).is_in_sync();
+  };
+  const std::size_t needed = policy.has_quorum() ? policy.min_sync_replicas : 1;
+  if (count_copies(holders, may_take_over) >= needed && was_draining == set_.is_draining_)
+    co_await record_veto(/*is_set=*/false);
+}
+
+asio::awaitable<void> NodeSet::Moves::hand_over() {
+  const std::shared_ptr<Leader> leader = set_.leader_;
+  co_await set_veto();
+  // A switchover waits for all entries, but not for the bodies of writes in a weaker mode.
+  const bool awaits_bodies =
+      set_.policy().mode != Mode::async &&
+      (set_.state().veto.is_set || leader->roster().progress().last_weak > 0);
+  MoveOptions options{.is_temporary = true};
+  const Context patient = context().with_timeout(options.patience);
+  while (true) {
+    std::vector<Candidate> holders;
+    if (awaits_bodies) holders = co_await find_holders();
+    bool has_candidate = false;
+    for (const Feed& feed : leader->feeds()) {
+      const auto node = std::ranges::find(set_.others_, feed.target().name(), &RemoteNode::name);
+      if (!can_lead(feed) || node == set_.others_.end() || !node->is_responsive() ||
+          node->contact().heartbeat.is_stopping)
+        continue;
+      has_candidate = true;
+      if (awaits_bodies && std::ranges::count(holders, node->name(), &Candidate::name) == 0)
+        continue;
+      if (options.to.empty()) options.to = node->name();
+    }
+    if (!options.to.empty()) break;
+    if (!has_candidate || !co_await patient.sleep(100ms)) co_return;
+  }
+  const Result<MoveReport> moved = co_await switch_over(options);
+  set_.failures_.report({"hand over the role of primary", options.to}, moved);
 }
 
 }  // namespace godwit::log

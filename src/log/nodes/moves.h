@@ -19,6 +19,15 @@ class NodeSet::Moves {
   /// Cancels the pending failback.
   [[nodiscard]] Task<MoveReport> stay(const MoveOptions& options);
 
+  // A planned stop. These steps log their errors, and the two for the veto need no turn.
+
+  /// Switches over to another node, once that has the acknowledged writes. REQUIRES: a leader.
+  [[nodiscard]] asio::awaitable<void> hand_over();
+  /// Vetoes automatic failovers if the leader acknowledges writes that a failover could lose.
+  [[nodiscard]] asio::awaitable<void> set_veto();
+  /// Ends the veto if a failover would keep the writes that the veto protects.
+  [[nodiscard]] asio::awaitable<void> lift_veto();
+
  private:
   /// One change of the primary.
   struct Move {
@@ -29,12 +38,16 @@ class NodeSet::Moves {
   };
 
   [[nodiscard]] const Context& context() const { return scope_.context(); }
+  void update_members();
   [[nodiscard]] asio::awaitable<void> resign();
   [[nodiscard]] Task<void> take_up();
   [[nodiscard]] Task<std::vector<Candidate>> collect_promises();
   [[nodiscard]] asio::awaitable<std::vector<Candidate>> ask_all(
       std::function<Task<LogState>(const Context&, Peer&)> ask);
   [[nodiscard]] Task<void> begin(const Succession& plan);
+
+  [[nodiscard]] asio::awaitable<std::vector<Candidate>> find_holders();
+  [[nodiscard]] asio::awaitable<void> record_veto(bool is_set);
 
   [[nodiscard]] Result<void> check_automatic_failover() const;
   [[nodiscard]] Task<void> offer(const Succession& plan, std::span<const Candidate> stores);

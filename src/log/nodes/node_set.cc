@@ -9,6 +9,33 @@ namespace godwit::log {
 
 using namespace std::chrono_literals;
 
+namespace {
+
+/// Returns the most complete targets if a quorum without the primary shows that those have every
+/// commit. A primary that is cut off removes all names, on which such a failover does not depend.
+Names find_vouched(const Policy& policy, std::span<const Peer* const> stores,
+                   const std::string& primary) {
+  std::vector<Candidate> seats;
+  Position best;
+  for (const Peer* const store : stores) {
+    if (!store->has_seat || store->options().is_read_replica) continue;
+    Candidate& seat = seats.emplace_back(candidate_of(*store, std::nullopt));
+    const FollowerState state = store->state();
+    seat.is_reached = seat.name != primary && store->is_available() && !state.is_filling;
+    if (seat.is_reached) best = std::max(best, seat.complete = state.complete);
+  }
+  Names names;
+  if (!policy.has_quorum() || best == Position() ||
+      count_copies(seats, std::not_fn(&Candidate::is_reached)) > policy.min_sync_replicas)
+    return names;
+  for (const Candidate& seat : seats) {
+    if (seat.complete == best) names.push_back(seat.name);
+  }
+  return names;
+}
+
+}  // namespace
+
 NodeSet::NodeSet(World& world, std::span<const Setup> own, Cluster cluster,
                  const ReplicaSetOptions& options, FailureLog& failures)
     : ReplicaSet(world, own, options, failures),
@@ -89,28 +116,6 @@ Task<void> NodeSet::add(const Context& context, const Setup& store) {
   member.close_soon(Member::Sequel::refill);
   loops_.spawn(member.run(background_));
   co_return Result<void>();
-}
-
-/// Makes `local` the primary, or else a working store, and closes the stores that have left.
-/// REQUIRES: the caller has the turn.
-void NodeSet::update_members() {
-  const auto rank = [this](const Member& store) {
-    return std::tuple(store.replica() != nullptr, store.name() == state().primary,
-                      !store.is_leaving, store.is_readable(), !store.is_filling(),
-                      !store.options().is_read_replica, &store == local_);
-  };
-  Member& best = *std::ranges::max_element(members_, {}, rank);
-  if (!leader_ && std::exchange(local_, &best) != &best) {
-    reads_.set_store(best);
-    if (observers_.on_epoch) observers_.on_epoch();
-  }
-  for (auto next = members_.begin(); next != members_.end();) {
-    const auto member = next++;
-    if (member->has_seat || !member->is_leaving || &*member == local_) continue;
-    former_members_.splice(former_members_.end(), members_, member);
-    update_targets();
-    member->close_soon(Member::Sequel::leave);
-  }
 }
 
 void NodeSet::set_token(const std::string& token) {
@@ -305,8 +310,13 @@ void NodeSet::add_roles(GroupStatus& status) const {
   describe_state(state(), status);
   if (lease_.coordinator_error() && roles_.is_shared())
     status.coordinator_error = lease_.coordinator_error()->to_string();
+  std::vector<const Peer*> stores;
+  for (const Member& member : members_) stores.push_back(&member);
+  for (const RemoteNode& other : others_) stores.push_back(&other);
+  const Names vouched = find_vouched(policy(), stores, state().primary);
   for (TargetStatus& target : status.targets) {
-    if (!target.is_known && state().member(target.name).is_in_sync())
+    if (!target.is_known &&
+        (state().member(target.name).is_in_sync() || has_name(vouched, target.name)))
       target.standing = Standing::in_sync;
     if (target.name == local().name())
       target.reads_locally = reads_.is_leased() || reads_.is_recent();
@@ -477,7 +487,13 @@ Task<void> NodeSet::pause_target(const Context& context, const std::string& name
   co_return co_await roles_.change(context, edit);
 }
 
+void NodeSet::begin_stop() {
+  is_draining_ = true;
+  changed_.notify_all();
+}
+
 asio::awaitable<void> NodeSet::hand_over(const Context& context) {
+  begin_stop();
   is_stopping_ = true;
   TaskGroup exchanges(world_.executor());
   for (RemoteNode& other : others_) {
@@ -487,15 +503,7 @@ asio::awaitable<void> NodeSet::hand_over(const Context& context) {
   if (!has_primary() || !policy().fails_over || state().failover_is_paused) co_return;
   const auto turn = co_await turn_.acquire(context, {});
   if (!turn || !leader_) co_return;
-  const auto successor = std::ranges::find_if(leader_->feeds(), [this](const Feed& feed) {
-    const auto node = std::ranges::find(others_, feed.target().name(), &RemoteNode::name);
-    return can_lead(feed) && node != others_.end() && node->is_responsive() &&
-           !node->contact().heartbeat.is_stopping;
-  });
-  if (successor == leader_->feeds().end()) co_return;
-  const MoveOptions options{.to = successor->target().name(), .is_temporary = true};
-  const Result<MoveReport> moved = co_await Moves(*this, context).switch_over(options);
-  failures_.report({"hand over the role of primary", options.to}, moved);
+  co_await Moves(*this, context).hand_over();
 }
 
 asio::awaitable<void> NodeSet::stop_serving(const Context& context) {
@@ -507,8 +515,10 @@ asio::awaitable<void> NodeSet::stop_serving(const Context& context) {
   const std::shared_ptr<Leader> leader = leader_;
   if (!leader || !has_primary()) co_return;
   const Context limited = context.with_timeout(2 * lease_.patience());
-  failures_.report({"record the targets that lag", ""},
-                   co_await leader->roster().name_only_complete_targets(limited));
+  const Result<void> named = co_await leader->roster().name_only_complete_targets(limited);
+  failures_.report({"record the targets that lag", ""}, named);
+  co_await Moves(*this, limited).set_veto();
+  if (named) co_await Moves(*this, limited).lift_veto();
 }
 
 }  // namespace godwit::log

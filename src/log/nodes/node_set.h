@@ -66,6 +66,8 @@ class NodeSet final : public ReplicaSet, public ThisNode {
   [[nodiscard]] Task<void> await_following(const Context& context, const Member& store,
                                            const Peer& primary);
 
+  /// Vetoes automatic failovers from now on, if the targets may lack an acknowledged write.
+  void begin_stop();
   /// Passes the role of primary on, because this node is about to stop.
   [[nodiscard]] asio::awaitable<void> hand_over(const Context& context);
   /// Refuses further writes, and keeps the targets that lack a write from taking over.
@@ -94,7 +96,6 @@ class NodeSet final : public ReplicaSet, public ThisNode {
   [[nodiscard]] bool is_worth_waiting() const;
   void on_state(const GroupState& before);
   void update_nodes();
-  void update_members();
   Task<void> set_seat(const Context& context, const std::string& store, bool has_seat) override;
   [[nodiscard]] asio::awaitable<void> supervise(Context context);
   [[nodiscard]] asio::awaitable<void> record_incidents(Context context);
@@ -116,6 +117,7 @@ class NodeSet final : public ReplicaSet, public ThisNode {
   const Leader* handed_over_ = nullptr;  ///< has ended without leaving a write behind
   MonoTime served_;                      ///< when the primary was last known to serve
   MonoTime next_offer_{};
+  bool is_draining_ = false;  ///< see `begin_stop`
   bool is_stopping_ = false;
   bool has_stopped_ = false;
 };

@@ -185,7 +185,10 @@ void Leader::ship(const format::Entry& entry, std::span<StagedBody> bodies) {
       voters_.memberships.push_back({entry.position().index(), std::move(members)});
   }
   if (std::ranges::any_of(entry.rows(), &format::Row::awaits_replay)) replay_ = Replay::due;
-  if (entry.has_needed_targets()) weak_[entry.position().index()] = entry.needed_targets();
+  if (entry.has_needed_targets()) {
+    progress_.last_weak = entry.position().index();
+    weak_[progress_.last_weak] = entry.needed_targets();
+  }
   if (policy_.mode == Mode::async && entry.kind() == format::Entry::PROTECTION &&
       std::ranges::count(entry.rows(), format::RECORD, &format::Row::table) > 0)
     settings_[entry.position().index()] = world_.mono_now();

@@ -279,7 +279,13 @@ StoreReport Member::report() const {
 
 Task<LogState> Member::describe(const Context& context) {
   if (!is_open_) co_return unavailable_store(*this);
-  co_return co_await follower_->describe(context);
+  Replica& replica = *replica_;
+  GODWIT_CO_TRY(LogState log, co_await follower_->describe(context));
+  log.applied = replica.journal().applied().end();
+  const std::string counter(kMissingUsage);
+  GODWIT_CO_TRY(const catalog::Usage missing, co_await replica.catalog().usage(context, counter));
+  log.missing_bodies = missing.objects;
+  co_return log;
 }
 
 Task<GetResult> Member::open_body(const Context& context, const format::Body& body,

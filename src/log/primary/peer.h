@@ -18,6 +18,9 @@ struct LogState {
   std::optional<format::EpochRecord> record;  ///< in the received state
   bool is_filling = false;
   Position furthest = {};  ///< the last entry that is complete in its own bucket
+  // Only Peer::describe sets these two fields.
+  Position applied = {};
+  std::uint64_t missing_bodies = 0;  ///< of the applied rows
 
   [[nodiscard]] EpochEnds received() const { return EpochEnds(history); }
 };

@@ -30,6 +30,7 @@ using SeatRecorder =
 struct LeaderProgress {
   std::uint64_t commit = 0;
   std::uint64_t full_commit = 0;  ///< the last entry with the copies that the group's mode needs
+  std::uint64_t last_weak = 0;    ///< the last write in a weaker mode than the group's
   MonoTime last_shipped{};
   bool is_changing_members = false;  ///< Such an entry is being decided.
 };
@@ -62,6 +63,7 @@ class Roster {
 
   /// Returns the targets that the record names, or may name after an unanswered change.
   [[nodiscard]] const Names& may_be_named() const { return may_be_named_; }
+  [[nodiscard]] const LeaderProgress& progress() const { return progress_; }
   /// Returns true if `target` should be named, and the record does not say so yet.
   [[nodiscard]] bool awaits_name(const std::string& target) const;
   /// Removes the names of the targets that lack an entry. Errors: those of `context`.

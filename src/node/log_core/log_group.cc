@@ -64,7 +64,9 @@ class LogShutdown final : public Shutdown {
   LogShutdown(log::PrimaryGroup& group, LogNodes* nodes, const Hosting& hosting)
       : group_(group), nodes_(nodes), hosting_(hosting) {}
 
-  void begin() override {}
+  void begin() override {
+    if (nodes_ != nullptr) nodes_->stores().begin_stop();
+  }
   asio::awaitable<void> hand_over(Duration drain_for) override {
     constexpr Duration kMinTimeout = std::chrono::seconds(10);
     if (nodes_ == nullptr) co_return;
