@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from support.cores import IS_ON_LOG
 from support.daemon import CONNECTION_ERRORS, GROUP
 from support.ports import reserve_port
 from support.relay import Relay
@@ -128,9 +129,22 @@ def test_all_nodes_report_a_region_whose_disk_is_not_mounted(nodes, tmp_path):
     fra1.daemon.put("k")
     eventually(lambda: [node.get("k") for node in nodes] == [b"x"] * 3)
     wait_settled(nodes)
-    with fra1.killed():
-        (tmp_path / "fra1").rename(tmp_path / "unmounted")
-        (tmp_path / "fra1").mkdir()
+    fra1.daemon.kill()
+    (tmp_path / "fra1").rename(tmp_path / "unmounted")
+    (tmp_path / "fra1").mkdir()
+    if IS_ON_LOG:  # A node does not start without any of its stores.
+        assert fra1.daemon.launch().wait_exit() != 0
+        assert "another directory" in fra1.daemon.log()
+        for node in nodes[:2]:
+            eventually(lambda: node.view_of("fra1")["health"] == "unhealthy")
+            assert node.daemon.request("GET", "/readyz")[0] == 200
+        (tmp_path / "fra1").rmdir()  # fails unless the mount point is still empty
+        (tmp_path / "unmounted").rename(tmp_path / "fra1")
+        fra1.start()
+        wait_settled(nodes)
+        assert fra1.get("k") == b"x"
+        return
+    fra1.start()
     for node in nodes:
         eventually(lambda: "another directory" in node.view_of("fra1").get("last_error", ""))
         eventually(lambda: node.view_of("fra1")["health"] == "unhealthy")

@@ -153,12 +153,13 @@ def test_the_stores_are_recognised_in_any_order_and_the_survivor_is_served(godwi
         assert access == first and (read(access, "k"), read(access, "at-one")) == (b"3", b"2")
 
 
-def test_an_unmounted_disk_is_not_taken_for_a_new_store(godwit, ports):
-    with serving(godwit, "disk1/objects", "disk2/objects", *ports) as access:
+@pytest.mark.parametrize("store", ["disk2/objects", "disk2"])
+def test_an_unmounted_disk_is_not_taken_for_a_new_store(godwit, ports, store):
+    with serving(godwit, "disk1/objects", store, *ports) as access:
         wait_until_well(godwit, access)
     (godwit.home / "disk2").rename(godwit.home / "unmounted")
     (godwit.home / "disk2").mkdir()
-    with serving(godwit, "disk2/objects", "disk1/objects", *ports) as access:
+    with serving(godwit, store, "disk1/objects", *ports) as access:
         status = ("status", "--config", access["config"])
         eventually(lambda: "is missing or points to" in unwrapped(godwit(*status, expect=None).stdout))
     assert not any((godwit.home / "disk2").iterdir())

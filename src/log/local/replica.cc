@@ -36,6 +36,26 @@ Result<GetResult> open_bytes(const format::Body& body, std::string_view bytes,
       .body = std::make_unique<MemoryBody>(std::string(bytes.substr(part.offset, part.size)))};
 }
 
+/// Holds MountPoint::name of the last opening. No key of the catalog starts with a capital.
+constexpr std::string_view kLastMount = "M";
+
+/// Returns the directory in which the catalog has last seen the store, or "" for a new store.
+Task<std::string> read_last_mount(const Context& context, Replica::Resources resources) {
+  Catalog catalog(context.world(), resources.database);
+  GODWIT_CO_TRY(const Catalog::Progress known, co_await catalog.progress(context));
+  if (!known.checkpoint || known.store != resources.store.identity().location) co_return "";
+  const auto read = [&resources] { return resources.database.get(kLastMount); };
+  GODWIT_CO_TRY(const auto saved, co_await run_blocking(context.world(), read));
+  co_return saved.value_or("");
+}
+
+std::unexpected<Error> not_mounted(const Store& store) {
+  return fail(
+      Error(Code::unavailable, store.identity().url + " is missing or points to another directory")
+          .with_hint("mount the disk or restore the directory, or else replace the store or start "
+                     "with a new data_dir"));
+}
+
 /// Returns the store's marker. A store of the old format counts as one without a marker.
 Task<std::optional<Marker>> find_marker(const Context& context, Replica::Resources resources,
                                         const ReplicaOptions& options) {
@@ -48,6 +68,32 @@ Task<std::optional<Marker>> find_marker(const Context& context, Replica::Resourc
   const format::Manifest no_rows;
   GODWIT_CO_CHECK(co_await catalog.begin_load(context, no_rows));
   co_return std::nullopt;
+}
+
+/// Calls `find_marker`, and pins the store to its present directory. Another directory than the
+/// last one needs a marker, because the empty mount point of an unmounted disk has none.
+Task<std::optional<Marker>> find_mounted_marker(const Context& context,
+                                                Replica::Resources resources,
+                                                const ReplicaOptions& options) {
+  MountPoint* const mount = resources.store.mount_point();
+  if (mount == nullptr) co_return co_await find_marker(context, resources, options);
+  GODWIT_CO_TRY(const std::string last, co_await read_last_mount(context, resources));
+  const Result<std::string> place = co_await mount->name(context);
+  if (!place && !last.empty() && place.error().code() == Code::unavailable)
+    co_return not_mounted(resources.store);
+  GODWIT_CO_CHECK(place);
+  mount->bind(*place);
+  GODWIT_CO_TRY(std::optional<Marker> marker, co_await find_marker(context, resources, options));
+  if (*place == last) co_return marker;
+  if (!marker && !last.empty()) {
+    mount->bind(last);
+    co_return not_mounted(resources.store);
+  }
+  kv::Batch batch;
+  batch.put(std::string(kLastMount), *place);
+  const auto write = [&] { return resources.database.write(batch, kv::Durability::now); };
+  GODWIT_CO_CHECK(co_await run_blocking(context.world(), write));
+  co_return marker;
 }
 
 }  // namespace
@@ -67,13 +113,8 @@ Task<std::unique_ptr<Replica>> Replica::open(const Context& context, Resources r
                                              const ReplicaOptions& options) {
   if (options.merged_stores != nullptr) resources.others = options.merged_stores;
   Store& store = resources.store;
-  if (MountPoint* const mount = store.mount_point()) {
-    // The empty mount point of an unmounted disk must not look like a store without its log.
-    GODWIT_CO_TRY(std::string place, co_await mount->name(context));
-    mount->bind(std::move(place));
-  }
   GODWIT_CO_TRY(const std::optional<Marker> found,
-                co_await find_marker(context, resources, options));
+                co_await find_mounted_marker(context, resources, options));
   replica::MarkerNames names{options.group, options.store};
   if (!options.stored_group.empty())
     names = {options.stored_group, found ? found->store : options.store};

@@ -249,9 +249,16 @@ bool are_names_swapped(const GroupConfig& config, const std::vector<StoreSpec>& 
     const auto read = [&, i](const Context& context, Store& store) -> Task<void> {
       GODWIT_CO_TRY(const group::StoredNames names, co_await group::load_names(world, options));
       GODWIT_CO_TRY(const auto marker, co_await replica::read_marker(context, store));
-      const bool has_other_name =
+      bool has_other_name =
           marker && marker->names.group == (names.group.empty() ? config.name : names.group) &&
           marker->names.store == names.stored(config.stores[1 - i].name);
+      // If another program has named the stores, only the catalogs know their present names.
+      if (!has_other_name && marker && !marker->note &&
+          (marker->names.group != config.name || marker->names.store != config.stores[i].name)) {
+        const std::string directory =
+            group::catalog_directory(config.data_dir, config.name, config.stores[1 - i].name);
+        GODWIT_CO_TRY(has_other_name, co_await is_catalog_of(context, directory, store));
+      }
       std::optional<std::uint64_t> origin;
       if (has_other_name && !marker->note) {
         GODWIT_CO_TRY(origin, co_await origin_of_store(context, store));

@@ -13,6 +13,14 @@ std::optional<std::uint64_t> origin_of(const log::EpochEnds& history) {
   return history.messages().front().epoch_id();
 }
 
+Task<log::Catalog::Progress> read_progress(const Context& context, const std::string& directory) {
+  if (!context.world().disk().stat(directory + "/CURRENT")) co_return log::Catalog::Progress();
+  kv::RocksEngine engine;
+  GODWIT_CO_TRY(const auto database, engine.open(directory, {}));
+  log::Catalog catalog(context.world(), *database);
+  co_return co_await catalog.progress(context);
+}
+
 }  // namespace
 
 Task<std::optional<std::uint64_t>> origin_of_store(const Context& context, Store& store) {
@@ -29,12 +37,13 @@ Task<std::optional<std::uint64_t>> origin_of_store(const Context& context, Store
 
 Task<std::optional<std::uint64_t>> origin_of_catalog(const Context& context,
                                                      const std::string& directory) {
-  if (!context.world().disk().stat(directory + "/CURRENT")) co_return std::nullopt;
-  kv::RocksEngine engine;
-  GODWIT_CO_TRY(const auto database, engine.open(directory, {}));
-  log::Catalog catalog(context.world(), *database);
-  GODWIT_CO_TRY(const log::Catalog::Progress progress, co_await catalog.progress(context));
+  GODWIT_CO_TRY(const log::Catalog::Progress progress, co_await read_progress(context, directory));
   co_return origin_of(progress.history);
+}
+
+Task<bool> is_catalog_of(const Context& context, const std::string& directory, const Store& store) {
+  GODWIT_CO_TRY(const log::Catalog::Progress progress, co_await read_progress(context, directory));
+  co_return progress.store == store.identity().location;
 }
 
 }  // namespace godwit::node

@@ -19,4 +19,8 @@ namespace godwit::node {
 [[nodiscard]] Task<std::optional<std::uint64_t>> origin_of_catalog(const Context& context,
                                                                    const std::string& directory);
 
+/// Returns true if the catalog in `directory` was last used with `store`. Errors: the database's.
+[[nodiscard]] Task<bool> is_catalog_of(const Context& context, const std::string& directory,
+                                       const Store& store);
+
 }  // namespace godwit::node

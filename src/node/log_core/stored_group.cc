@@ -1,5 +1,7 @@
 #include "node/log_core/stored_group.h"
 
+#include "node/log_core/log_origin.h"
+
 namespace godwit::node {
 namespace {
 
@@ -13,6 +15,18 @@ asio::awaitable<std::optional<log::Marker>> try_read_marker(const Context& conte
   co_return (co_await log::read_marker(limited, store.store)).value_or(std::nullopt);
 }
 
+/// Returns false if the logs that can be read belong to several deployments.
+asio::awaitable<bool> have_one_origin(const Context& context,
+                                      std::span<const log::ReplicaSet::Setup* const> stores) {
+  std::set<std::uint64_t> origins;
+  for (const log::ReplicaSet::Setup* const store : stores) {
+    const Context limited = context.with_timeout(store->options.check_timeout);
+    const auto origin = co_await origin_of_store(limited, store->store);
+    if (origin && *origin) origins.insert(**origin);
+  }
+  co_return origins.size() <= 1;
+}
+
 /// Returns "" unless the markers show one group, and the primary has other names than configured.
 asio::awaitable<std::string> find_other_name(const Context& context,
                                              std::span<const log::ReplicaSet::Setup> stores) {
@@ -20,11 +34,15 @@ asio::awaitable<std::string> find_other_name(const Context& context,
   const log::ReplicaOptions& own = stores.front().options.replica;
   if (!primary || (primary->group == own.group && primary->store == own.store)) co_return "";
   std::set<std::string> names{primary->store};
+  std::vector<const log::ReplicaSet::Setup*> marked{&stores.front()};
   for (const log::ReplicaSet::Setup& target : stores.subspan(1)) {
     const std::optional<log::Marker> marker = co_await try_read_marker(context, target);
     if (marker && (marker->group != primary->group || !names.insert(marker->store).second))
       co_return "";
+    if (marker) marked.push_back(&target);
   }
+  // Two deployments can have the same names, and an opening would displace the other's process.
+  if (marked.size() > 1 && !co_await have_one_origin(context, marked)) co_return "";
   co_return primary->group;
 }
 
