@@ -115,5 +115,7 @@ def test_recover_in_the_middle_of_a_cut_keeps_the_last_complete_backup(daemon, t
     daemon.start(env=CREDENTIALS)
     daemon.token = (daemon.home / "new/api_token").read_text().strip()
     assert objects_of(daemon) == FIRST_BACKUP
-    assert keys_to_review(daemon) == {"repo/snapshot-2"}
+    # The log has received all writes of the second backup, and lacks only the body of pack-2.
+    received = {*FIRST_BACKUP, "repo/pack-2"} if IS_ON_LOG else set()
+    assert keys_to_review(daemon) == {"repo/snapshot-2", *received}
     assert "Recovery point: " in plan and report["last_cut"] == last_cut

@@ -68,7 +68,18 @@ Task<void> LocalSet::start(const Context& context) {
 
 Task<void> LocalSet::lead_alone(const Context& context) {
   GODWIT_CO_TRY(const auto inherited, co_await read_record(context, replica()));
-  GODWIT_CO_CHECK(co_await lead(context, *local_, {}, std::nullopt));
+  // A new `data_dir`, as after `godwit recover`, knows of no other store that has the missing
+  // bodies.
+  const bool is_survivor = !last_epoch_ || last_epoch_->primary == local_->name();
+  if (is_survivor && replica().journal().unapplied() > 0) {
+    const Succession forced{
+        .successor = local_->name(), .wanted = local_->name(), .former = "", .is_failover = true};
+    const std::uint32_t moves = inherited ? inherited->moves() : 0;
+    GODWIT_CO_TRY(const Epoch epoch, co_await promise_epoch(context, forced, moves));
+    GODWIT_CO_CHECK(co_await begin_epoch(context, epoch, forced, moves, {}));
+  } else {
+    GODWIT_CO_CHECK(co_await lead(context, *local_, {}, std::nullopt));
+  }
   resume_primary();
   if (!inherited) co_return Result<void>();
   moves_ = inherited->moves();
@@ -77,7 +88,8 @@ Task<void> LocalSet::lead_alone(const Context& context) {
     format::EpochRecord record;
     record.set_primary(local_->name());
     record.set_last_unproven(draft.entry.position().epoch_number());
-    record.set_last_failover(inherited->last_failover());
+    record.set_last_failover(
+        std::max(inherited->last_failover(), leader_->record().last_failover()));
     record.set_last_loss(inherited->last_loss());
     record.set_moves(inherited->moves());
     draft.put(record_row(std::string(kEpochKey), record.SerializeAsString()));

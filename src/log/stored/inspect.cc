@@ -1,5 +1,7 @@
 #include "log/stored/inspect.h"
 
+#include "godwit/version.h"
+#include "log/history.h"
 #include "log/stored/marker.h"
 
 namespace godwit::log {
@@ -42,6 +44,26 @@ Task<Tail> read_into(const Context& context, Store& store, RowLoader& loader) {
 Task<Tail> read_tail(const Context& context, Store& store) {
   RecordLoader no_rows;
   co_return co_await read_into(context, store, no_rows);
+}
+
+Task<std::optional<WallTime>> read_recovery_point(const Context& context, Store& store) {
+  GODWIT_CO_TRY(const Tail tail, co_await read_tail(context, store));
+  std::uint64_t complete = tail.checkpoint.notes().complete();
+  for (const format::Segment& segment : tail.segments) {
+    complete = std::max(complete, segment.notes().complete());
+    for (const format::Entry& entry : segment.entries()) {
+      if (!entry.lacks_bodies()) complete = std::max(complete, entry.sequence());
+    }
+  }
+  EpochEnds history(tail.checkpoint.history());
+  for (const format::Segment& segment : tail.segments) {
+    for (const format::Entry& entry : segment.entries()) {
+      if (entry.sequence() > tail.checkpoint.sequence() && entry.sequence() <= complete)
+        history.extend(entry);
+    }
+  }
+  if (history.empty()) co_return std::nullopt;
+  co_return HybridTime{history.time()}.wall();
 }
 
 Task<std::map<std::string, std::string>> read_records(const Context& context, Store& store) {

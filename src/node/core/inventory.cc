@@ -159,6 +159,10 @@ Task<void> add_to_inventory(const Context& context, Store& store, const std::str
       ++inventory.accepted;
     }
   }
+  if (records) {
+    GODWIT_CO_TRY(const auto time, co_await log::read_recovery_point(context, store));
+    if (time) inventory.last_cut = std::min(*time, inventory.last_cut.value_or(*time));
+  }
   GODWIT_CO_CHECK(co_await add_cut_to(context, store, group, inventory));
   co_return co_await add_holes_to(context, store, inventory);
 }
