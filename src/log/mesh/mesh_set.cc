@@ -207,7 +207,9 @@ Task<std::vector<MeshSet::Answer>> MeshSet::gather(const Context& context, const
   };
   // Another process may have written to a store that this one cannot reach, so its catalog is no
   // vote.
+  std::vector<MeshStore*> failing;
   for (MeshStore* const store : nearest()) {
+    if (store->fault() != nullptr && !store->is_paused()) failing.push_back(store);
     if (store->is_available() && limited.check()) co_await ask(*store);
   }
   TaskGroup calls(world_.executor());
@@ -215,6 +217,18 @@ Task<std::vector<MeshSet::Answer>> MeshSet::gather(const Context& context, const
     if (limited.check() && (quorum || store.is_available())) calls.spawn(ask(store));
   }
   co_await calls.join();
+  // A store may have returned since its last check. Its health changes without a signal.
+  while (quorum && votes < *quorum && !failing.empty() && limited.check()) {
+    for (MeshStore* const store : failing) store->check_soon();
+    if (!co_await limited.sleep(250ms)) break;
+    for (MeshStore* const store : std::exchange(failing, {})) {
+      if (!store->is_available()) {
+        failing.push_back(store);
+        continue;
+      }
+      co_await ask(*store);
+    }
+  }
   GODWIT_CO_CHECK(context.check());
   if (!quorum || votes >= *quorum || answers.size() == all.size()) co_return answers;
   Error error(Code::unavailable,
