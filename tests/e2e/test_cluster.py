@@ -267,8 +267,12 @@ def test_a_store_acknowledges_only_while_all_nodes_list_it(cluster):
     cluster.cli("sgp1", "config", "reload")
     cluster.cli("nyc3", "config", "reload")
     cluster.launch("syd1")
-    eventually(lambda: "joining" in str(cluster.targets("sgp1")["syd1"]))
-    assert acknowledgers() == {"nyc3", "fra1"}
+    if IS_ON_LOG:  # The group's state lists the store for fra1, which counts it as unreachable.
+        eventually(lambda: acknowledgers() == {"nyc3", "fra1", "syd1"})
+        eventually(lambda: cluster.targets("fra1").get("syd1", {}).get("health") == "unhealthy")
+    else:
+        eventually(lambda: "joining" in str(cluster.targets("sgp1")["syd1"]))
+        assert acknowledgers() == {"nyc3", "fra1"}
     cluster.cli("fra1", "config", "reload")
     cluster.wait_for(cluster.nodes)
     assert acknowledgers() == {"nyc3", "fra1", "syd1"}

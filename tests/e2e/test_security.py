@@ -626,7 +626,9 @@ def test_nodes_can_require_client_certificates(make_daemon, tmp_path):
     with pytest.raises(CONNECTION_ERRORS):
         stranger.request("POST", "/g/a/who")
     stranger.tls.load_cert_chain(certificate, key)
-    assert stranger.request("POST", "/g/a/who", headers={"X-Godwit-Protocol": "1-99"})[0] == 200
+    status, body = stranger.request("POST", "/g/a/who", headers={"X-Godwit-Protocol": "1-999"})
+    # Every call of the log needs a binary request, but only an admitted caller gets this response.
+    assert b"does not know the call 'who'" in body if IS_ON_LOG else status == 200
 
 
 # The audit trail
