@@ -501,11 +501,13 @@ Task<void> Catalog::relocate(const Context& context, std::span<const Location> b
 Task<Catalog::Progress> Catalog::progress(const Context& context) {
   Progress progress;
   GODWIT_CO_CHECK(co_await transact(context, [&](Transaction& transaction) -> Result<void> {
+    GODWIT_TRY(const auto store, database_.get(kStore));
+    if (store && !unpack(*store, progress.store, progress.run.generation, progress.run.id)) {
+      progress = {};  // An earlier release has written the database, which the next load empties.
+      return {};
+    }
     GODWIT_TRY(const auto checkpoint, transaction.get<format::Place>(kCheckpoint));
     if (checkpoint) progress.checkpoint = from_message(*checkpoint);
-    GODWIT_TRY(const auto store, database_.get(kStore));
-    if (store && !unpack(*store, progress.store, progress.run.generation, progress.run.id))
-      return unreadable_value();
     GODWIT_TRY(const auto sequence, database_.get(kSequence));
     if (sequence && !unpack(*sequence, progress.sequence)) return unreadable_value();
     GODWIT_TRY(const auto keys, database_.get(kUnconfirmed));

@@ -63,10 +63,6 @@ Task<std::optional<Marker>> find_marker(const Context& context, Replica::Resourc
   if (marker || marker.error().code() != Code::unsupported) co_return marker;
   const replica::MarkerNames names{options.group, options.store};
   GODWIT_CO_CHECK(co_await check_old_store(context, resources.store, names));
-  // The database may still have the catalog of that format.
-  Catalog catalog(context.world(), resources.database);
-  const format::Manifest no_rows;
-  GODWIT_CO_CHECK(co_await catalog.begin_load(context, no_rows));
   co_return std::nullopt;
 }
 
