@@ -19,6 +19,7 @@ std::unexpected<Error> unavailable_store(const Peer& store) {
 Candidate candidate_of(const Peer& store, const std::optional<LogState>& log) {
   Candidate candidate{store.name(), log.has_value(), store.is_paused() || store.is_leaving};
   candidate.node = store.options().node;
+  candidate.priority = store.options().priority;
   if (!log) return candidate;
   if (log->record) candidate.roles = {log->record->primary()};
   if (log->record && log->record->has_members())

@@ -184,6 +184,9 @@ Result<Succession> plan_failover(const Policy& policy, Stores all, const LostPri
     return is_safe && (is_outsider || store.is_filling);
   });
   const Candidate& best = best_log(policy, eligible, next->name);
+  // A later switchover stops the service a second time, so it needs a reason.
+  if (wanted.empty() && best.can_vouch() && !best.is_paused && best.priority <= next->priority)
+    next = &best;
   Succession plan{.successor = best.name,
                   .wanted = next->name,
                   .former = lost.name,

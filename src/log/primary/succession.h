@@ -31,6 +31,7 @@ struct Candidate {
   std::optional<RecordedRoles> roles = {};  ///< in the received state
   Position furthest = {};                   ///< see LogState
   std::string node = {};                    ///< see MemberOptions
+  int priority = 1;                         ///< see StoreConfig
 
   /// Returns true if `other` is this store, or a sibling.
   [[nodiscard]] bool is_beside(const Candidate& other) const {

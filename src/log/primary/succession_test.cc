@@ -94,6 +94,13 @@ TEST(Failover, has_no_proof_while_the_other_stores_are_a_quorum) {
   EXPECT_FALSE(plan.is_loss);
 }
 
+TEST(Failover, needs_a_second_move_only_for_a_better_priority) {
+  std::vector<Candidate> all = stores({-1, 4, 5});
+  EXPECT_EQ(plan_failover(kQuorum, all, {"a"}, /*is_forced=*/false)->wanted, "c");
+  all[2].priority = 2;
+  EXPECT_EQ(plan_failover(kQuorum, all, {"a"}, /*is_forced=*/false)->wanted, "b");
+}
+
 TEST(Failover, to_a_stale_target_begins_at_a_member) {
   const LostPrimary lost{"a", {kEpoch, 5}, Names{"c"}};
   const Succession plan = plan_failover(kDegrade, stores({5, 5, 5, 2}), lost, true, "d").value();
