@@ -87,7 +87,8 @@ def test_backup_job_reports_an_outage_and_a_later_job_copies_the_backlog(home, s
     job = run_backup_job(home, s3, "run(manager.stop())")
     assert job.returncode == 1 and "'nyc3' lacks 1 write" in job.stderr, job.stderr
     job = run_backup_job(home, s3, "")
-    assert "'nyc3' lacks 2 writes" in job.stderr and "AccessDenied" in job.stderr
+    # The log counts the earlier jobs' writes only once it has reached the target.
+    assert f"'nyc3' lacks {1 if IS_ON_LOG else 2} write" in job.stderr and "AccessDenied" in job.stderr
     s3.rules.clear()
     run_backup_job(home, s3, "")
     assert len(ids_in(s3)) == 3

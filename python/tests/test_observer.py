@@ -8,6 +8,7 @@ import pytest
 from helpers import run_python
 
 from support.collector import opentelemetry_python
+from support.cores import IS_ON_LOG
 from support.wait import eventually
 
 
@@ -29,7 +30,8 @@ def test_the_observer_receives_each_request_with_its_stages(home, observed):
         assert not store.exists("absent")
     eventually(lambda: any(request.key.startswith("absent") for request in observed))
     [put] = [request for request in observed if request.operation == "put"]
-    assert {"store primary put", "commit", "target west", "store west put"} <= set(map(str, put.stages))
+    writes = {"store primary append"} if IS_ON_LOG else {"store primary put", "store west put"}
+    assert writes | {"commit", "target west"} <= set(map(str, put.stages))
     assert all(0 <= stage.duration <= put.duration for stage in put.stages)
     assert (put.error, observed[-1].error) == ("", "not_found")
 

@@ -83,7 +83,8 @@ def test_close_waits_until_a_lost_save_is_replayed(open_store, home, copy):
     assert (copy / "k").read_bytes() == (home / "primary/k").read_bytes() == LARGE
 
 
-def test_lost_save_can_wait_for_review_instead(open_store, copy):
+def test_lost_save_can_wait_for_review_instead(open_store, copy, monkeypatch):
+    monkeypatch.setenv("GODWIT_TEST_LOSS_PAUSE", "0s")
     store = fail_over_without_a_save(open_store, copy, diverged_writes="review")
     (item,) = eventually(store.review)
     assert (item.kind, item.operation, store.exists("k")) == (ReviewKind.SET_ASIDE, "put", False)

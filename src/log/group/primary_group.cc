@@ -98,7 +98,9 @@ asio::awaitable<std::shared_ptr<Leader>> await_successor(const Context& context,
   std::shared_ptr<Leader> next = (co_await stores.leader(context)).value_or(nullptr);
   if (!next || next.get() == &leader || !next->check_loss()) co_return nullptr;
   const Context limited = context.with_timeout(kCommitPatience);
-  if (!co_await next->primary().replica()->sequencer().drain(limited)) co_return nullptr;
+  if (!co_await next->wait_for_first_commit(limited) ||
+      !co_await next->primary().replica()->sequencer().drain(limited))
+    co_return nullptr;
   co_return next->has_committed() && next.get() == stores.current_leader() ? next : nullptr;
 }
 

@@ -11,8 +11,8 @@
 namespace godwit::log {
 namespace {
 
-/// The record of the adoption's cursor. No key sorts after the last cursor.
-const RowKey kAdoption{format::RECORD, ".godwit/system/adoption"};
+const RowKey kAdoption{format::RECORD, std::string(kAdoptionKey)};
+/// No key sorts after this cursor of the adoption.
 constexpr std::string_view kLastCursor = "\xff";
 
 std::string_view body_id_in(const OptionalRow& row) {

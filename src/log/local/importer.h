@@ -35,6 +35,8 @@ class PlainListing final : public Listing {
   std::set<std::string, std::less<>> unreadable_;
 };
 
+/// The record of the adoption's cursor.
+inline constexpr std::string_view kAdoptionKey = ".godwit/system/adoption";
 /// The record of the names that the last listing of a primary could not import.
 inline constexpr std::string_view kOmissionsKey = ".godwit/system/omissions";
 

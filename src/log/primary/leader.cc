@@ -319,7 +319,7 @@ Task<StagedBody> Leader::stage(const Context& context, const std::string& key,
   // An empty segment shows whether the store is down, so that a retry waits for the failover.
   if (!staged && staged.error().code() == Code::unavailable && !feeds_.empty() &&
       !staged.error().where().store.empty()) {
-    const Context brief = working.context().with_timeout(kSuspicion);
+    const Context brief = working.context().with_timeout(parts_.primary.options().check_timeout);
     if (const Result<Place> probe = replica().journal().note({}))
       std::ignore = co_await replica().run().wait(brief, *probe);  // `fault` has the error.
   }

@@ -431,7 +431,12 @@ Task<MoveReport> LocalSet::move_primary(const Context& context, const MoveOption
       co_return fail(Code::invalid_argument, fmt::format("'{}' cannot take over", options.to));
   }
   if (options.kind == MoveKind::failover) co_return co_await fail_over(context, options);
-  co_return co_await switch_over(context, options, Reason::switchover);
+  GODWIT_CO_TRY(MoveReport report, co_await switch_over(context, options, Reason::switchover));
+  // After a failback, the caller should see the writes that the failover has set aside.
+  if (const std::shared_ptr<Leader> leader = leader_;
+      leader && !options.dry_run && !options.automatic)
+    std::ignore = co_await leader->wait_for_replay(context.with_timeout(kReplayPatience));
+  co_return report;
 }
 
 Task<MoveReport> LocalSet::switch_over(const Context& context, const MoveOptions& options,

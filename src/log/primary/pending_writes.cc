@@ -1,11 +1,13 @@
 #include "log/primary/pending_writes.h"
 
 #include "log/decide/decide.h"
+#include "log/local/importer.h"
 
 namespace godwit::log {
 
 bool is_users_change(const format::Row& row) {
-  if (row.table() == format::RECORD) return row.key() != kEpochKey && row.key() != kStateRecord;
+  constexpr std::array kOwnRecords{kEpochKey, kStateRecord, kAdoptionKey, kOmissionsKey};
+  if (row.table() == format::RECORD) return std::ranges::count(kOwnRecords, row.key()) == 0;
   return row.table() == format::OBJECT || row.table() == format::VERSION ||
          row.table() == format::PART;
 }

@@ -217,6 +217,12 @@ Task<Peer*> ReplicaSet::prepare_switchover(const Context& context, const MoveOpt
   constexpr std::uint64_t kNearlyCaughtUp = 100;
   const std::shared_ptr<Leader> leader = leader_;
   if (!leader) co_return fail(obstacle_.value_or(primary_has_moved()));
+  // A new target may have all bodies already, and lack only the news that its copy is complete.
+  const Context brief = context.with_timeout(2 * kSuspicion);
+  for (const Peer* const store : peers()) {
+    if (store != local_ && store->state().is_filling && store->report().missing.objects == 0)
+      std::ignore = co_await leader->wait_for(brief, *store, kNearlyCaughtUp);
+  }
   const Feed* feed = nullptr;
   for (const Feed& each : leader->feeds()) {
     const MemberOptions& store = each.target().options();

@@ -44,6 +44,10 @@ Task<void> await_returned_stores(const Context& context, log::ReplicaSet& stores
   }
   while (std::ranges::any_of(stores.members(), has_failed) && co_await brief.sleep(kInterval)) {
   }
+  const Context opening = context.with_timeout(std::chrono::seconds(10));
+  while (std::ranges::any_of(stores.members(), &log::Member::is_opening) &&
+         co_await opening.sleep(kInterval)) {
+  }
   co_return context.check();
 }
 
