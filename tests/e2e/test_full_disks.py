@@ -66,6 +66,22 @@ def test_objects_leave_room_for_deletes(gateway, disk, scheme):
     assert gateway.get(keys[1]) == noise(4 * MIB)
 
 
+def test_a_full_target_catches_up_once_the_old_objects_are_deleted(gateway, disk):
+    gateway.stores = {"primary": f"file://{gateway.home}/primary", "target": f"file://{disk}/objects"}
+    gateway.start("primary", group='mode = "async"\n')
+    monday, tuesday = LARGE * 4, LARGE[::-1] * 3
+    gateway.put("monday", monday)
+    gateway.daemon.wait_settled()
+    gateway.put("tuesday", tuesday)
+    eventually(lambda: gateway.daemon.status()["targets"][0].get("is_full"))
+    assert gateway.daemon.status()["targets"][0]["standing"] != "joining"
+
+    delete(gateway, "monday")
+    installed(disk / "objects/tuesday", tuesday)
+    gateway.daemon.wait_settled().verify("--level", "content")
+    eventually(lambda: gateway.daemon.status()["targets"][0]["standing"] != "joining")
+
+
 @pytest.mark.parametrize("full", ["primary", "target"])
 def test_versions_are_deleted_after_another_program_has_filled_the_disk(gateway, disk, full):
     start(gateway, disk, full)

@@ -74,6 +74,11 @@ void NamedBodies::excuse(const std::string& id) {
   if (awaits(id)) named_.at(id).state = State::excused;
 }
 
+bool NamedBodies::has_excused() const {
+  return std::ranges::any_of(named_,
+                             [](const auto& body) { return body.second.state == State::excused; });
+}
+
 void NamedBodies::mark_staged(const std::string& id, State expected) {
   const auto named = named_.find(id);
   if (named != named_.end() && named->second.state == expected && !named->second.staged)

@@ -31,6 +31,8 @@ class NamedBodies {
   [[nodiscard]] Position origin_of(const std::string& id) const { return named_.at(id).origin; }
   /// Lets the entries be applied without the body `id`, which is then missing.
   void excuse(const std::string& id);
+  /// Returns true if an unapplied entry names a body that will be missing.
+  [[nodiscard]] bool has_excused() const;
 
   /// Announces a call of `keep`, if the body `id` still has the state `expected`.
   void mark_staged(const std::string& id, State expected);

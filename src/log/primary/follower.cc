@@ -22,6 +22,19 @@ bool may_make_hole(const Error& error) {
   return code != Code::no_space && code != Code::throttled && code != Code::cancelled;
 }
 
+/// Returns true if `changes` delete a body of the applied rows, by the entry `commit`.
+Result<bool> frees_space(const Rows& applied, const std::map<RowId, format::Row>& changes,
+                         std::uint64_t commit) {
+  std::set<std::string_view> kept;
+  for (const auto& [id, row] : changes) kept.insert(row.body().id());
+  for (const auto& [id, row] : changes) {
+    if (!row.is_tombstone() || row.changed_at().index() > commit) continue;
+    GODWIT_TRY(const OptionalRow old, applied.find(RowKey::of(row)));
+    if (old && old->body().size() > 0 && !kept.contains(old->body().id())) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 Epoch Follower::promised() const {
@@ -293,6 +306,9 @@ asio::awaitable<void> Follower::fetch_stream(Context context, std::string stream
       parts_.on_change();
     }
     needs_goals |= is_gone;
+    if (is_full_)
+      parts_.failures.report({"make room", parts_.self.name()},
+                             co_await refill_if_deletes_wait(context));
     if (!fetched || journal().fault() != nullptr)
       std::ignore = co_await context.sleep(is_gone ? 100ms : 1s);
     start_rounds();
@@ -394,6 +410,28 @@ bool Follower::gives_up(const format::Row& row, const Error& error) {
   return false;
 }
 
+/// A full store cannot apply the deletes that follow the writes for which it lacks room. Such a
+/// store gives up its recovery point, and continues like a new one, which applies its rows first.
+Task<void> Follower::refill_if_deletes_wait(const Context& context) {
+  if (journal().notes().is_filling()) co_return Result<void>();
+  const auto query = [changes = unapplied_rows(journal()), commit = latest_.commit](
+                         const Rows& applied) { return frees_space(applied, changes, commit); };
+  GODWIT_CO_TRY(const bool helps,
+                co_await parts_.replica.catalog().read(context, std::cref(query)));
+  GODWIT_CO_CHECK(context.check());
+  std::vector<format::Row> rows = journal().awaited_rows();
+  std::erase_if(rows, [this](const format::Row& row) { return !is_committed(row); });
+  if (!helps || rows.empty() || journal().notes().is_filling()) co_return Result<void>();
+  format::Notes change;
+  change.set_is_filling(true);
+  GODWIT_CO_CHECK(journal().note(change));
+  for (const format::Row& row : rows) journal().bodies().excuse(row.body().id());
+  journal().advance();
+  tasks_.spawn(watch_filling(context));
+  parts_.on_change();
+  co_return Result<void>();
+}
+
 /// Ends the initial sync once the store has every body that any store has.
 asio::awaitable<void> Follower::watch_filling(Context context) {
   Replica& replica = parts_.replica;
@@ -401,7 +439,9 @@ asio::awaitable<void> Follower::watch_filling(Context context) {
       !co_await changed_.wait_until(context, [this] { return latest_.adopted > 0; }))
     co_return;
   const Position adopted{last_session_.epoch, latest_.adopted};
-  const std::string counter(kMissingUsage);
+  const auto count_missing = [](const CatalogRows& rows) {
+    return rows.usage(std::string(kMissingUsage));
+  };
   std::optional<WallTime> working_since;
   // As in `gives_up`, any error makes a hole if it lasts while both stores work. The installer has
   // already tried for several seconds.
@@ -422,11 +462,12 @@ asio::awaitable<void> Follower::watch_filling(Context context) {
       replica.installer().retry_refusals();
     }
     const bool has_rows = journal().applied().contains(adopted);
-    const Result<catalog::Usage> missing = co_await replica.catalog().usage(context, counter);
+    const auto missing = co_await replica.catalog().read_atomically(context, count_missing);
     if (!missing) continue;
     missing_ = *missing;
     const auto holes = std::ranges::count_if(replica.installer().refusals(), is_hole);
     if (!has_rows || std::cmp_greater(missing_.objects, holes)) continue;
+    if (journal().bodies().has_excused()) continue;  // The catalog does not count that body yet.
     format::Notes change;
     change.set_is_filling(false);
     parts_.failures.report({"end the initial sync", parts_.self.name()}, journal().note(change));

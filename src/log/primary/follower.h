@@ -86,6 +86,7 @@ class Follower final : public Target {
   [[nodiscard]] Task<void> fetch(const Context& context, const format::Row& row);
   [[nodiscard]] bool gives_up(const format::Row& row, const Error& error);
   [[nodiscard]] bool is_committed(const format::Row& row) const;
+  [[nodiscard]] Task<void> refill_if_deletes_wait(const Context& context);
   [[nodiscard]] asio::awaitable<void> watch_filling(Context context);
 
   World& world_;
