@@ -93,6 +93,14 @@ asio::awaitable<std::optional<Violation>> OneStore::check_plain_objects(sim::Clu
   }
   for (const std::string& name : node().config) {
     if (lost.contains(name)) continue;
+    // A target applies what it receives from a new primary only after that epoch's first commit.
+    const auto is_behind = [&](const TargetStatus& target) {
+      return target.name == name && !target.caught_up;
+    };
+    if (!can_commit && std::ranges::any_of(node().replicas().status().targets, is_behind)) {
+      context_.world().mark("a target awaits a commit that needs the lost store");
+      continue;
+    }
     if (auto violation = co_await compare(name, contents, can_commit)) co_return violation;
   }
   co_return std::nullopt;

@@ -357,7 +357,8 @@ void prepare_one_store(Plan& plan, const Ingredients& required) {
   exclude(directories, {vendors, late_writes, no_conditions, no_copies, direct_reader, encryption});
   // The folder has the only copy of an older version, and of an object without a plain name.
   exclude(folder_deleted, {versions, suspension, locks, restore, refusals, hostile_values});
-  exclude(encryption, {direct_reader});
+  // Another program's write must not replace an encrypted object, but destroys its only copy.
+  exclude(encryption, {direct_reader, shared_keys});
   // A late request can replace another program's object, which no reader has seen yet.
   exclude(late_writes, {shared_keys});
   if (!drawn.contains(direct_writer)) drawn.erase(shared_keys);

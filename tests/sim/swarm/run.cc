@@ -130,6 +130,7 @@ std::string problem_in(const Plan& plan, const GroupStatus& status, const std::s
         refuses_reads(plan, failure.store))
       continue;
     if (failure.work.starts_with("install ") && failure.work.contains(kRefusedPrefix)) continue;
+    if (failure.work == "read objects" && failure.error.contains(kRefusedPrefix)) continue;
     return fmt::format("failing work: cannot {}: {}", failure.work, failure.error);
   }
   return "";
