@@ -275,7 +275,7 @@ def test_a_store_acknowledges_only_while_all_nodes_list_it(cluster):
         assert acknowledgers() == {"nyc3", "fra1"}
     cluster.cli("fra1", "config", "reload")
     cluster.wait_for(cluster.nodes)
-    assert acknowledgers() == {"nyc3", "fra1", "syd1"}
+    eventually(lambda: acknowledgers() == {"nyc3", "fra1", "syd1"})
 
     cluster.switch_to("syd1")
     cluster.config.write_text(three_regions)

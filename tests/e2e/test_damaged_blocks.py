@@ -116,7 +116,7 @@ def test_a_new_store_never_receives_a_damaged_copy(disks, catalog):
 def test_the_stores_alone_can_verify_a_range(disks):
     upload_in_odd_parts(disks.start())
     disks.put("streamed", BODY)
-    disks.daemon.kill()
+    disks.daemon.wait_settled().kill()
     shutil.rmtree(disks.daemon.data_dir)
     for key in ("k", "streamed"):
         flip_a_bit(disks.home / "dir" / key)

@@ -455,7 +455,8 @@ TEST_F(Group, a_damaged_version_is_repaired_instead_of_being_copied_to_a_spare) 
 
   ASSERT_TRUE(finish(set->replica().write(context, [](Draft& draft) -> Result<void> {
     draft.keeps_versions = true;
-    GODWIT_TRY(KeyHistory history, KeyHistory::load(draft, "k"));
+    const std::string key = "k";
+    GODWIT_TRY(KeyHistory history, KeyHistory::load(draft, key));
     GODWIT_CHECK(history.remove());
     return {};
   })));
