@@ -1,12 +1,10 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/cmake")
-include(GodwitCompiler)
-godwit_select_compiler()
 project(godwit VERSION 0.1.0 LANGUAGES CXX
         DESCRIPTION "Cross-region replication over the storage you already run")
-godwit_check_compiler()
 
+include(GodwitCompiler)
 include(GodwitSettings)
 include(GodwitPrecompiled)
 include(GodwitTargets)

@@ -2,8 +2,11 @@
 # docs/guides/deployment.md explains how to run the image.
 FROM debian:12 AS build
 WORKDIR /src
-COPY scripts/setup scripts/steps.sh scripts/
-RUN scripts/setup --build && apt-get install -y -qq --no-install-recommends dpkg-dev file
+COPY --from=docker.io/mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
+COPY scripts/setup scripts/steps.sh scripts/toolchain scripts/
+RUN apt-get update -qq && apt-get install -y -qq --no-install-recommends ca-certificates file && \
+    scripts/toolchain --install && scripts/setup --build && \
+    apt-get install -y -qq --no-install-recommends dpkg-dev
 COPY . .
 RUN cmake --preset release -DGODWIT_TESTS=OFF && cmake --build build/release && \
     cpack --config build/release/CPackConfig.cmake -G DEB -B /packages

@@ -44,8 +44,8 @@ STAGE_OF_MARKER = {"release": "optimised", "ceph": "ceph", "patroni": "patroni",
 def pytest_addoption(parser):
     parser.addoption("--stage", choices=["e2e", *dict.fromkeys(STAGE_OF_MARKER.values())],
                      help="run only the tests of this stage of scripts/test")
-    parser.addoption("--build", type=pathlib.Path, default=ROOT / "build/quick",
-                     help="the build folder to test (default: build/quick)")
+    parser.addoption("--build", type=pathlib.Path, default=ROOT / "build/light",
+                     help="the build folder to test (default: build/light)")
     parser.addoption("--console-objects", type=int, default=1000,
                      help="the size of the large bucket in the console's tests (default: 1000)")
     parser.addoption("--hostile-objects", type=int, default=40,

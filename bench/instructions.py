@@ -46,7 +46,7 @@ def instructions_since_last_call(daemon):
 def measure(program, requests):
     """Returns the instructions per request outside and inside RocksDB, by method."""
     with tempfile.TemporaryDirectory() as home, Daemon(f"{home}/godwit", home) as daemon:
-        # Valgrind 3.19 cannot read the debug information of Clang 19.
+        # Valgrind 3.19 cannot read the debug information of newer compilers.
         subprocess.run(["strip", "--strip-debug", "-o", f"{home}/godwit", program], check=True)
         gateway = Gateway(daemon)
         del gateway.stores["rocks"]

@@ -8,9 +8,7 @@ include(GNUInstallDirs)
 include(GodwitExports)
 set(objects)
 foreach(layer ${GODWIT_LIBRARY_LAYERS})
-  get_property(inline_code TARGET godwit_${layer} PROPERTY GODWIT_INLINE_CODE)
-  set_source_files_properties(${inline_code} PROPERTIES GENERATED ON)
-  list(APPEND objects $<TARGET_OBJECTS:godwit_${layer}> ${inline_code})
+  list(APPEND objects $<TARGET_OBJECTS:godwit_${layer}>)
 endforeach()
 set(dependencies OpenSSL::SSL OpenSSL::Crypto PkgConfig::XXHASH PkgConfig::ROCKSDB PkgConfig::ZSTD
                  PkgConfig::ZLIB PkgConfig::LIBPQ PkgConfig::PROTOBUF PkgConfig::FMT Threads::Threads)
@@ -22,12 +20,6 @@ set_target_properties(godwit_shared PROPERTIES EXPORT_NAME godwit
   VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR})
 target_link_libraries(godwit_shared PRIVATE ${dependencies})
 target_link_options(godwit_shared PRIVATE LINKER:--gc-sections)
-if(GODWIT_PRECOMPILE_LAYERS)
-  # Only unused inline code calls this private function of libstdc++ 12. mold drops that code, but
-  # would still list the symbol as undefined, and GNU ld then refuses to link with the library.
-  target_link_options(godwit_shared PRIVATE
-    LINKER:--defsym=_ZNSt10filesystem7__cxx114path5_List4typeENS1_5_TypeE=0)
-endif()
 godwit_export_public_names(godwit_shared)
 if(GODWIT_CONDA)
   set_target_properties(godwit_shared PROPERTIES INSTALL_RPATH "$ORIGIN/godwit")
@@ -36,7 +28,6 @@ endif()
 add_library(godwit_archive STATIC ${objects})
 add_library(godwit::static ALIAS godwit_archive)
 set_target_properties(godwit_archive PROPERTIES EXPORT_NAME static)
-target_link_options(godwit_archive INTERFACE ${GODWIT_PRECOMPILED_LINK_OPTIONS})
 target_link_libraries(godwit_archive INTERFACE ${dependencies})
 
 foreach(library godwit_shared godwit_archive)

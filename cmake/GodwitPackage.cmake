@@ -11,6 +11,16 @@ if(GODWIT_CONDA)
           LIBRARY DESTINATION lib/godwit)
 else()
   install(TARGETS ${programs} RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} OPTIONAL)
+  # Debian's C++ runtime is older than the compiler's, so the programs bring their own.
+  foreach(library libstdc++.so.6 libgcc_s.so.1)
+    execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=${library}
+      OUTPUT_VARIABLE path OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
+    file(REAL_PATH ${path} path)
+    if(NOT path MATCHES "^(/usr)?/lib")
+      install(FILES ${path} DESTINATION lib/godwit RENAME ${library})
+      set_target_properties(${programs} PROPERTIES INSTALL_RPATH "$ORIGIN/../lib/godwit")
+    endif()
+  endforeach()
 endif()
 # `cmake --install` also installs the libraries, so building a program must build its library too.
 if(NOT GODWIT_SANITIZE)  # Nobody installs those builds, and their libraries are very large.

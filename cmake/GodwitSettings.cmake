@@ -17,11 +17,23 @@ add_compile_options(-fPIC)
 # Allow inlining of exported functions, and call shared libraries without a PLT stub.
 add_compile_options(-fno-semantic-interposition -fno-plt)
 
-add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wconversion -Werror)
+add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wconversion)
+# At -O2, GCC also warns of impossible paths through the standard library.
+if(NOT CMAKE_CXX_FLAGS MATCHES "-O[23s]" AND NOT CMAKE_BUILD_TYPE MATCHES "Rel")
+  set(CMAKE_COMPILE_WARNING_AS_ERROR ON)
+endif()
+# The generated headers do not follow our warning policy.
+include_directories(SYSTEM ${CMAKE_BINARY_DIR}/generated)
 # Designated initialisers leave fields at their defaults on purpose.
 add_compile_options(-Wno-missing-field-initializers)
-# std::stable_sort of libstdc++ 12 calls the deprecated std::get_temporary_buffer.
-add_compile_options(-Wno-deprecated-declarations)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  # GCC gives these warnings for correct code.
+  add_compile_options(
+    -Wno-subobject-linkage     # private types in a unity build, whose source files look like headers
+    -Wno-dangling-else         # GoogleTest's macros after an `if`
+    -Wno-dangling-reference    # a function that takes a temporary and returns another reference
+    -Wno-maybe-uninitialized)  # variables in a coroutine's frame
+endif()
 
 include(GodwitHardening)
 
@@ -32,6 +44,9 @@ if(GODWIT_SANITIZE)
   add_compile_options(-fsanitize=${GODWIT_SANITIZE} -fno-sanitize-recover=all
                       -fno-omit-frame-pointer)
   add_link_options(-fsanitize=${GODWIT_SANITIZE})
+endif()
+if(GODWIT_SANITIZE STREQUAL "thread")
+  add_compile_options(-Wno-tsan)  # The sanitizer ignores Asio's fences.
 endif()
 
 # Most of the compile time goes into headers and their templates, so a unity build compiles
@@ -52,9 +67,6 @@ if(MOLD)
 endif()
 
 find_package(Threads REQUIRED)
-if(POLICY CMP0167)
-  cmake_policy(SET CMP0167 NEW)  # CMake 3.30 leaves the search to the package files of Boost.
-endif()
 find_package(Boost 1.81 REQUIRED)
 find_package(OpenSSL 3 REQUIRED)
 find_package(nlohmann_json REQUIRED)

@@ -13,8 +13,7 @@ set(GODWIT_LAYERS ${GODWIT_LIBRARY_LAYERS}
   config_common daemon_common cli_common config daemon cli
   postgres patroni pg_config pg_daemon pg_cli)
 
-set(GODWIT_INCLUDE_DIRECTORIES
-  ${CMAKE_SOURCE_DIR}/include ${CMAKE_SOURCE_DIR}/src ${CMAKE_BINARY_DIR}/generated)
+set(GODWIT_INCLUDE_DIRECTORIES ${CMAKE_SOURCE_DIR}/include ${CMAKE_SOURCE_DIR}/src)
 
 # The tests that start no thread. `scripts/test races` builds the target threaded_tests, and runs
 # every test that lacks the label no_tsan (tests/README.md).

@@ -149,8 +149,10 @@ asio::awaitable<void> run_server(ReplicatedStore& store, tcp::socket& stalled) {
   tcp::acceptor listener(stalled.get_executor(),
                          tcp::endpoint(asio::ip::address_v4::loopback(), 0));
   std::stop_source shutdown;
-  co_await (accept(store, listener, shutdown.get_token()) ||
-            try_server(listener.local_endpoint(), stalled));
+  asio::awaitable<void> server = accept(store, listener, shutdown.get_token());
+  asio::awaitable<void> client = try_server(listener.local_endpoint(), stalled);
+  auto either = std::move(server) || std::move(client);
+  co_await std::move(either);
   shutdown.request_stop();  // ends the stalled upload
 }
 

@@ -1,12 +1,10 @@
-# The toolchain of scripts/release: Debian's clang-19 with conda-forge's glibc and libraries. Libraries
+# The toolchain of scripts/release: conda-forge's GCC, glibc and libraries. Libraries
 # that exist only in shared form are installed next to the program (cmake/GodwitPackage.cmake).
 list(APPEND CMAKE_TRY_COMPILE_PLATFORM_VARIABLES GODWIT_CONDA)
-find_program(CMAKE_CXX_COMPILER clang++-19 REQUIRED)
 cmake_host_system_information(RESULT conda_machine QUERY OS_PLATFORM)
 set(conda_target ${conda_machine}-conda-linux-gnu)
 set(CMAKE_SYSROOT ${GODWIT_CONDA}/toolchain/${conda_target}/sysroot)
-file(GLOB standard_library ${GODWIT_CONDA}/toolchain/lib/gcc/${conda_target}/*)
-set(CMAKE_CXX_COMPILER_ARG1 --gcc-install-dir=${standard_library})
+set(CMAKE_CXX_COMPILER ${GODWIT_CONDA}/toolchain/bin/${conda_target}-g++)
 list(APPEND CMAKE_PREFIX_PATH ${GODWIT_CONDA}/static ${GODWIT_CONDA}/static/pybind11
      ${GODWIT_CONDA}/shared)
 set(CMAKE_FIND_USE_CMAKE_SYSTEM_PATH OFF)

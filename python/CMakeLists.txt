@@ -1,7 +1,7 @@
 # The Python package `godwit`. To use it from a build, put build/PRESET/python on PYTHONPATH.
 if(CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
   # Standalone build against an installed library, run once per Python version of a release.
-  cmake_minimum_required(VERSION 3.25)
+  cmake_minimum_required(VERSION 4.4)
   project(godwit_python LANGUAGES CXX)
   set(CMAKE_CXX_STANDARD 23)
   set(CMAKE_UNITY_BUILD ON)

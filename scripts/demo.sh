@@ -1,12 +1,12 @@
 # Shared by scripts/demo and scripts/demo-primaries, which source this file from the project's root.
 # Builds godwit unless GODWIT names a binary, and enters a temporary folder that is removed on exit.
-godwit=$(realpath -m "${GODWIT:-build/quick/godwit}")
+godwit=$(realpath -m "${GODWIT:-build/light/godwit}")
 if [ -z "${GODWIT:-}" ]; then
   scripts/setup --build
   # shellcheck source=scripts/steps.sh
   . scripts/steps.sh
-  build() { cmake --preset quick -DGODWIT_TESTS=OFF && cmake --build build/quick --parallel "$(nproc)" --target godwit; }
-  run_step "Building godwit (3 to 7 minutes the first time)" build/demo-build.log build
+  build() { cmake --preset light -DGODWIT_TESTS=OFF && cmake --build build/light --parallel "$(nproc)" --target godwit; }
+  run_step "Building godwit (5 to 10 minutes the first time)" build/demo-build.log build
 elif [ ! -f "$godwit" ] || [ ! -x "$godwit" ]; then
   echo "demo: GODWIT must be the path of a godwit binary, but '$GODWIT' is not an executable file" >&2
   exit 2

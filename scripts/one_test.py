@@ -1,4 +1,4 @@
-"""Builds and runs one test in the build `quick`: scripts/test one NAME.
+"""Builds and runs one test in the build `light`: scripts/test one NAME.
 
 NAME is the first of these that matches:
 
@@ -18,7 +18,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-BUILD = Path("build/quick")
+BUILD = Path("build/light")
 PYTHON_TESTS = ("tests", "pg/tests", "python/tests")
 
 
@@ -40,7 +40,7 @@ def configure():
     api = BUILD / ".cmake/api/v1"
     (api / "query").mkdir(parents=True, exist_ok=True)
     (api / "query/codemodel-v2").touch()
-    build_step("Configuring", "cmake", "--preset", "quick", "-DGODWIT_TESTS=ON")
+    build_step("Configuring", "cmake", "--preset", "light", "-DGODWIT_TESTS=ON")
     targets = [json.loads(path.read_text()) for path in (api / "reply").glob("target-*.json")]
     return {target["name"]: target for target in targets if target["type"] == "EXECUTABLE"}
 

@@ -33,3 +33,22 @@ configure_apt() {
     [ -z "${http_proxy:-}" ] || echo "Acquire::http::Proxy \"$http_proxy\";"
   } >"$1/etc/apt/apt.conf.d/host"
 }
+
+# lend_toolchain FOLDER: copies this machine's GCC and CMake, which Debian lacks, into the root FOLDER.
+# Both keep their paths, so that the root shares the compiler cache.
+lend_toolchain() {
+  local gcc cmake prefix name program
+  gcc=$(realpath "$(dirname "$(g++ -print-libgcc-file-name)")/../../../..") # above lib/gcc/TARGET/VERSION
+  cmake=$(realpath "$(dirname "$(realpath "$(command -v cmake)")")/..")
+  for prefix in "$gcc" "$cmake"; do
+    [ "$prefix" != /usr ] || die "GCC and CMake must have folders of their own; see scripts/toolchain --help"
+    [ -e "$1$prefix/bin/cmake" ] || cp --archive --parents "$prefix" "$1"
+  done
+  for name in gcc cc g++ c++ cmake ctest cpack; do
+    program=$(command -v "$name")
+    [ -e "$1$program" ] || cp --archive --parents "$program" "$1"
+    [ "$program" = "/usr/local/bin/$name" ] || ln -sf "$program" "$1/usr/local/bin/$name"
+  done
+  dirname "$(realpath "$(g++ -print-file-name=libstdc++.so.6)")" >"$1/etc/ld.so.conf.d/00-toolchain.conf"
+  chroot "$1" ldconfig
+}

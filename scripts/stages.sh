@@ -104,9 +104,9 @@ run_as_newcomer() {
 }
 
 stage_quick() {
-  step build build quick quick_programs || return
-  run_ctest quick --label-exclude 'extended|fuzz|long'
-  pytest_command quick
+  step build build light quick_programs || return
+  run_ctest light --label-exclude 'extended|fuzz|long'
+  pytest_command light
   step pytest "${pytest[@]}" --quick
 }
 
@@ -161,7 +161,7 @@ stage_sanitizers_long() {
   # The interpreter is not instrumented, so it must load the sanitizer runtime before the module.
   # The interpreter also leaks memory by design.
   step python env ASAN_OPTIONS=detect_leaks=0 \
-    LD_PRELOAD="$(clang++-19 -print-file-name="libclang_rt.asan-$(uname -m).so")" \
+    LD_PRELOAD="$(g++ -print-file-name=libasan.so) $(g++ -print-file-name=libstdc++.so)" \
     "${pytest[@]}" --no-servers --junitxml "$results/$stage-python.xml" python/tests
 }
 

@@ -24,6 +24,10 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: sudo env PATH="$PATH" scripts/toolchain --install
       - run: scripts/demo
       - run: scripts/test
 

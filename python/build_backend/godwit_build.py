@@ -108,9 +108,8 @@ def _modules() -> list[Path]:
     if given := os.environ.get("GODWIT_PYTHON_MODULE"):
         return sorted(Path(given).parent.glob("_*.so"))
     missing = [tool for tool in ("cmake", "ninja") if not shutil.which(tool)]
-    # cmake/GodwitCompiler.cmake searches the same way, and checks the compiler's version.
-    if not (os.environ.get("CXX") or shutil.which("clang++-19") or shutil.which("clang++")):
-        missing.append("clang++-19")
+    if not (os.environ.get("CXX") or shutil.which("g++")):  # CMake checks the version.
+        missing.append("g++")
     if missing:
         sys.exit(f"cannot compile godwit: {', '.join(missing)} not found; run scripts/setup --python")
     build = ROOT / "build" / "wheel"

@@ -60,7 +60,7 @@ def test_source_distribution_installs(home):
 
 @pytest.mark.parametrize(
     "variables, missing",
-    [({}, "cmake, ninja, clang++-19"), ({"CXX": "/opt/clang++"}, "cmake, ninja")],
+    [({}, "cmake, ninja, g++"), ({"CXX": "/opt/g++"}, "cmake, ninja")],
     ids=["default compiler", "CXX"],
 )
 def test_missing_build_tools_are_named(home, variables, missing):

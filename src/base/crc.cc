@@ -123,7 +123,8 @@ consteval std::uint32_t power_of_x(std::size_t exponent) {
 /// Instruction".
 __attribute__((target("sse4.2,avx2,vpclmulqdq"))) std::uint32_t run_fused(std::uint32_t state,
                                                                           ByteSpan bytes) {
-  constexpr std::size_t kVector = sizeof(__m256i);
+  using Vector [[gnu::vector_size(32)]] = long long;  // A template drops an attribute of __m256i.
+  constexpr std::size_t kVector = sizeof(Vector);
   constexpr std::size_t kLanes = 4;
   constexpr std::size_t kHalf = kLanes * kLane;
   // These factors move the two words of each 16 bytes forward by one round of all vectors.
@@ -132,25 +133,25 @@ __attribute__((target("sse4.2,avx2,vpclmulqdq"))) std::uint32_t run_fused(std::u
   const __m256i factors{kFirst, kSecond, kFirst, kSecond};
   for (; bytes.size() >= 2 * kHalf; bytes = bytes.subspan(2 * kHalf)) {
     const std::byte* const chunk = bytes.data();
-    std::array<__m256i, kLanes> folded{};
+    std::array<Vector, kLanes> folded{};
     std::array<std::uint64_t, kLanes> lanes{};
     for (std::size_t at = 0; at < kLane; at += kVector) {
-#pragma unroll
+#pragma GCC unroll 4
       for (std::size_t i = 0; i < kLanes; ++i) {
         __m256i next{};
         std::memcpy(&next, chunk + kLanes * at + i * kVector, kVector);
         folded[i] = next ^ _mm256_clmulepi64_epi128(folded[i], factors, 0x00) ^
                     _mm256_clmulepi64_epi128(folded[i], factors, 0x11);
-#pragma unroll
+#pragma GCC unroll 4
         for (std::size_t word = 0; word < kVector; word += kStep)
           lanes[i] = _mm_crc32_u64(lanes[i], load(chunk + kHalf + i * kLane + at + word));
       }
     }
-    const std::array<__m256i, kLanes> remainder = folded;  // lets `folded` stay in registers
+    const std::array<Vector, kLanes> remainder = folded;  // lets `folded` stay in registers
     std::uint64_t joined = state;
     for (std::size_t i = 0; i < kLanes; ++i) joined = skip_lane(joined);
     joined ^= run_sse42(0, std::as_bytes(std::span(remainder)));
-#pragma unroll
+#pragma GCC unroll 4
     for (std::size_t i = 0; i < kLanes; ++i) joined = skip_lane(joined) ^ lanes[i];
     state = static_cast<std::uint32_t>(joined);
   }

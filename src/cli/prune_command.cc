@@ -40,7 +40,7 @@ Task<std::vector<ListEntry>> list_backups(Session& session, Store& store) {
   for (;;) {
     GODWIT_CO_TRY(std::vector<ListEntry> page, co_await listing->next(session.context()));
     if (page.empty()) co_return all;
-    std::erase_if(page, &ListEntry::is_prefix);
+    std::erase_if(page, [](const ListEntry& entry) { return entry.is_prefix; });
     std::ranges::move(page, std::back_inserter(all));
   }
 }

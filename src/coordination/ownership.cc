@@ -295,7 +295,8 @@ asio::awaitable<void> Ownership::withdraw_until_healthy() {
   if (std::exchange(is_unhealthy_, true)) co_return;
   changed_.cancel();
   while (co_await context_.sleep(kSelfTestInterval)) {
-    if (!is_failing() && co_await passes_self_test()) break;
+    if (is_failing()) continue;
+    if (co_await passes_self_test()) break;
   }
   is_unhealthy_ = false;
   changed_.cancel();

@@ -264,8 +264,8 @@ asio::awaitable<void> Maintenance::count_conflicts() {
   do {
     const std::vector<Member*> members = replicas_.members();
     for (Member* const member : members) {
-      if (member->health.health() != Health::healthy) continue;
-      co_await refresh_conflicts(context_, *member, options_.health_check_timeout);
+      if (member->health.health() == Health::healthy)
+        co_await refresh_conflicts(context_, *member, options_.health_check_timeout);
     }
   } while (co_await context_.sleep(is_manual ? kConflictCountInterval : kStatusInterval));
 }

@@ -245,7 +245,8 @@ asio::awaitable<void> AsioServer::serve(AsioServer& server,
   const bool too_many = connection->is_closing;
   server.connections_.insert(connection.get());
   if (server.watching_.running() == 0) server.watching_.spawn(watch(server));
-  const bool usable = connection->secured == nullptr || co_await connection->tls_handshake();
+  bool usable = connection->secured == nullptr;
+  if (!usable) usable = co_await connection->tls_handshake();
   if (usable && too_many) {
     const Error full(Code::throttled, "too many connections");
     co_await server.refuse(*connection, full);

@@ -140,8 +140,10 @@ Task<CloseReport> Owner::close(const Context& context, const node::OwnKeys& keys
   TaskGroup stopping(engine_.world().executor());
   if (socket_) stopping.spawn(socket_->stop(2 * kLastCallsTimeout));
   const Context last_calls = Context(engine_.world()).with_timeout(kLastCallsTimeout);
-  if (calls_.running() > 0 && !co_await engine_.wait_until_idle(last_calls))
-    session_.log().write(LogLevel::warning, "closing interrupts calls of other processes", {});
+  if (calls_.running() > 0) {
+    if (!co_await engine_.wait_until_idle(last_calls))
+      session_.log().write(LogLevel::warning, "closing interrupts calls of other processes", {});
+  }
   std::uint64_t interrupted = 0;
   const CancelRegistration after_last_call = session_.on_release(
       [&] { interrupted = session_.admin().shutdown().count_unanswered_writes(keys); });

@@ -18,4 +18,3 @@ godwit_add_library(log
 # The generated code does not follow our warning policy.
 set_source_files_properties(${generated}.cc PROPERTIES
   COMPILE_OPTIONS -w SKIP_PRECOMPILE_HEADERS ON SKIP_UNITY_BUILD_INCLUSION ON)
-target_compile_options(godwit_log PUBLIC --system-header-prefix=log/log.pb.h)

@@ -513,7 +513,9 @@ S3Task<Receipt> put_staged(const Object& object, const transfer::Incoming& body,
   }
   // A target that has yet to assemble the object copies it instead. UploadTable::sweep repeats a
   // cleanup that fails here, and reports its errors.
-  if (!receipt && !co_await table.remove(name)) co_return receipt;
+  if (!receipt) {
+    if (!co_await table.remove(name)) co_return receipt;
+  }
   std::ignore = co_await table.remove_parts(id);
   co_return receipt;
 }

@@ -16,4 +16,3 @@ add_dependencies(godwit_peers godwit_wire_sources)
 set_source_files_properties(codec.cc ${generated}.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # The generated code does not follow our warning policy.
 set_source_files_properties(${generated}.cc PROPERTIES COMPILE_OPTIONS -w SKIP_PRECOMPILE_HEADERS ON)
-set_source_files_properties(codec.cc PROPERTIES COMPILE_OPTIONS --system-header-prefix=peers/wire.pb.h)

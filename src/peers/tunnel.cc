@@ -197,7 +197,10 @@ Task<http::Response> TunnelClient::open(const Context& context, Tunnelled reques
     const bool may_repeat = error.retry() == Retry::later &&
                             (is_read || error.outcome() == Outcome::not_applied) &&
                             (body == nullptr || body->rewind());
-    if (may_repeat && co_await waiting.sleep(kOwnerRetryInterval) && waiting.check()) continue;
+    if (may_repeat) {
+      const Result<void> slept = co_await waiting.sleep(kOwnerRetryInterval);
+      if (slept && waiting.check()) continue;
+    }
     co_return fail(Error(error).with_context(fmt::format("shard {}", request.shard)));
   }
 }

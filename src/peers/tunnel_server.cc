@@ -73,8 +73,10 @@ asio::awaitable<void> TunnelServer::answer_for_shard(http::Exchange& link,
   };
   // Refuse before asking for an extension, whose end the proxy would await before it tries again.
   bool is_served = is_owner();
-  if (is_served && !request.has_body())
-    is_served = (co_await exchange.confirm()).has_value() && is_owner();
+  if (is_served && !request.has_body()) {
+    const Result<void> confirmed = co_await exchange.confirm();
+    is_served = confirmed && is_owner();
+  }
   if (is_served) is_served = co_await shards_.serve(request.door, request.shard, exchange);
   if (link.has_responded()) co_return;
 

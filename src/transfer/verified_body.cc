@@ -136,12 +136,14 @@ class VerifiedBody final : public Body {
     const MutableByteSpan space =
         must_hold ? MutableByteSpan(buffer_) : into.first(std::min<Bytes>(into.size(), wanted));
 
-    Result<std::size_t> count =
-        co_await reader_->read(space, is_whole ? wanted : std::min<Bytes>(wanted, 1));
+    const Bytes limit = is_whole ? wanted : std::min<Bytes>(wanted, 1);
+    Result<std::size_t> count = co_await reader_->read(space, limit);
     if (!count) {
       if (!is_unreadable(count.error())) co_return count;
       note_damage();
-      if (!is_whole || !others_ || !co_await read_elsewhere(space)) {
+      bool is_replaced = false;
+      if (is_whole && others_) is_replaced = co_await read_elsewhere(space);
+      if (!is_replaced) {
         source_.reset();
         co_return count;
       }

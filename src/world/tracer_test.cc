@@ -36,15 +36,15 @@ TEST(MainWaitTest, names_the_innermost_stage_that_explains_the_time) {
     const Stage* const wait = main_wait(totals, 2s);
     return wait == nullptr ? "" : to_string(*wait);
   };
-  using Kind = StageKind;
-  const Stage commit = stage(Kind::commit, "", 1200ms);
-  const Stage target = stage(Kind::target, "b", 1100ms);
-  EXPECT_EQ(wait_of({commit, stage(Kind::target, "c", 700ms), target}), "target b");
-  EXPECT_EQ(wait_of({stage(Kind::store, "a", 700ms), commit, target}), "target b");
-  EXPECT_EQ(wait_of({commit, target, stage(Kind::store, "b", 700ms)}), "store b");
-  EXPECT_EQ(wait_of({commit, stage(Kind::target, "b", 10ms)}), "commit");
-  EXPECT_EQ(wait_of({stage(Kind::store, "a", 1900ms), stage(Kind::client, "", 1800ms)}), "client");
-  EXPECT_EQ(wait_of({stage(Kind::catalog, "", 100ms)}), "");
+  const Stage commit = stage(StageKind::commit, "", 1200ms);
+  const Stage target = stage(StageKind::target, "b", 1100ms);
+  EXPECT_EQ(wait_of({commit, stage(StageKind::target, "c", 700ms), target}), "target b");
+  EXPECT_EQ(wait_of({stage(StageKind::store, "a", 700ms), commit, target}), "target b");
+  EXPECT_EQ(wait_of({commit, target, stage(StageKind::store, "b", 700ms)}), "store b");
+  EXPECT_EQ(wait_of({commit, stage(StageKind::target, "b", 10ms)}), "commit");
+  EXPECT_EQ(wait_of({stage(StageKind::store, "a", 1900ms), stage(StageKind::client, "", 1800ms)}),
+            "client");
+  EXPECT_EQ(wait_of({stage(StageKind::catalog, "", 100ms)}), "");
 }
 
 struct Recorder final : TraceListener {

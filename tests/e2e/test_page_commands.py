@@ -19,7 +19,7 @@ def test_the_commands_of_the_readme_work(godwit):
     # test_demos.py runs the demo. The other script is the stage `quick`.
     assert scripts == ["scripts/demo", "scripts/test"]
     program, command, *arguments = shlex.split(serve.replace("~", str(godwit.home)))
-    assert (program, command) == ("build/quick/godwit", "serve")
+    assert (program, command) == ("build/light/godwit", "serve")
     with serving(godwit, *arguments, *listen_options()) as access:
         client_for(access).create_bucket(Bucket="photos")
         client_for(access).put_object(Bucket="photos", Key="bird", Body=b"godwit")

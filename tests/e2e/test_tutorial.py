@@ -36,7 +36,7 @@ def check_tutorial(build, checkout, replacements, credentials):
     """Runs the page in the empty folder `checkout`, after replacing the given texts."""
     (checkout / "docs").symlink_to(ROOT / "docs")
     (checkout / "build").mkdir()
-    (checkout / "build/quick").symlink_to(build)
+    (checkout / "build/light").symlink_to(build)
 
     api = f"127.0.0.1:{reserve_port()}"
     script = script_of((ROOT / "docs/getting-started/tutorial.md").read_text(encoding="utf-8"))

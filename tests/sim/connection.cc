@@ -225,7 +225,9 @@ Task<void> Connection::upload(const Context& context, http::Request& request, By
 
 asio::awaitable<void> Connection::serve(Context context, http::Handler handler,
                                         UntilRunning until_running) {
-  if (co_await request_.read_head(context) && co_await until_running()) {
+  bool is_served = (co_await request_.read_head(context)).has_value();
+  if (is_served) is_served = co_await until_running();
+  if (is_served) {
     ServerSide exchange(*this, context, until_running);
     co_await handler(exchange);
   }

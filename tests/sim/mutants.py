@@ -433,7 +433,7 @@ DIRECTED_TESTS = {
 }
 NAMES = list(dict.fromkeys(name for name, *_ in MUTANTS))
 SWITCH = """#pragma once
-#pragma clang diagnostic ignored "-Wmisleading-indentation"
+#pragma GCC diagnostic ignored "-Wmisleading-indentation"
 #include <cstdlib>
 inline bool mutant(int number) {
   static const char* const chosen = std::getenv("MUTANT");

@@ -86,10 +86,12 @@ struct Network::Host {
 
   /// Waits for the request to arrive, serves the request, and waits for the response to arrive.
   asio::awaitable<void> answer(std::shared_ptr<Asked> call, Duration one_way) const {
-    if (co_await delay(one_way) && co_await delay(remaining_stall())) {
+    bool has_arrived = co_await delay(one_way);
+    if (has_arrived) has_arrived = co_await delay(remaining_stall());
+    if (has_arrived) {
       AskedExchange exchange(*call);
       co_await handler_at(call->port)(exchange);
-      call->is_whole = co_await delay(one_way) && call->is_whole;
+      if (!co_await delay(one_way)) call->is_whole = false;
     }
     call->over.cancel();
   }

@@ -67,8 +67,8 @@ class OwnershipTest : public testing::TestWithParam<std::uint64_t> {
   Task<void> ping(const Node& from, Context context, std::string name,
                   http::Endpoint /*endpoint*/) {
     Node& to = nodes_[static_cast<std::size_t>(name.front() - 'a')];
-    GODWIT_CO_CHECK(co_await context.sleep(
-        from.can_call && to.has_port && !to.world.is_frozen() ? 10ms : 1min));
+    const Duration delay = from.can_call && to.has_port && !to.world.is_frozen() ? 10ms : 1min;
+    GODWIT_CO_CHECK(co_await context.sleep(delay));
     ++to.pings;
     co_return Result<void>();
   }

@@ -114,7 +114,8 @@ class ProcessStore final : public ForwardingStore {
     if (key == conditions.full_key) co_return fail(Code::no_space, "injected");
     if (key == conditions.bad_sector_key) conditions.bad_sector_key.clear();
     const bool is_slow = key.starts_with(conditions.slow_prefix);
-    co_return co_await context.sleep(is_slow ? conditions.put_delay : Duration());
+    const Duration delay = is_slow ? conditions.put_delay : Duration();
+    co_return co_await context.sleep(delay);
   }
 
   template <class T>

@@ -2,7 +2,6 @@
 import contextlib
 import os
 import pathlib
-import shutil
 import subprocess
 
 # Each fault is a symbolic link in $SICK_DISK, and applies to the paths that begin with its target.
@@ -57,7 +56,7 @@ class SickDisk:
         self._control = pathlib.Path(home, "sick-disk")
         self._control.mkdir()
         library = self._control / "library.so"
-        subprocess.run([shutil.which("cc") or "clang-19", "-shared", "-fPIC", "-o", library,
+        subprocess.run(["gcc", "-shared", "-fPIC", "-o", library,
                         f"-DSLOW_SYNC_MICROSECONDS={round(slow_sync * 1e6)}", "-x", "c", "-"],
                        input=_SOURCE, text=True, check=True)
         self.environment = {"LD_PRELOAD": library, "SICK_DISK": self._control}

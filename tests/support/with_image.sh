@@ -53,14 +53,21 @@ create_base_images() {
   tar -C "$root" --exclude='./var/lib/apt/lists/*' --exclude='./dev/*' -cf "$storage/root.tar" .
   podman import --quiet --change 'ENV PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin' \
     "$storage/root.tar" docker.io/library/debian:12-slim
+  # The Dockerfile needs micromamba only for the toolchain, which the next image has already.
+  build --tag docker.io/mambaorg/micromamba:2 - <<<$'FROM debian:12-slim\nRUN touch /bin/micromamba'
+  cp --archive "$root" "$storage/root"
+  lend_toolchain "$storage/root"
+  tar -C "$storage/root" --exclude='./var/lib/apt/lists/*' --exclude='./dev/*' -cf "$storage/root.tar" .
+  podman import --quiet --change 'ENV PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin' \
+    "$storage/root.tar" localhost/toolchain
   # Only the stage that compiles uses this image. To hit the compiler cache, the image needs this
-  # machine's locale, which ccache hashes, and its linux/version.h, which every unit includes.
+  # machine's linux/version.h, which every unit includes.
   build --tag docker.io/library/debian:12 --file - /usr/include/linux <<END
-FROM debian:12-slim
+FROM localhost/toolchain
 RUN dpkg-divert --local --no-rename /usr/include/linux/version.h
 COPY version.h /usr/include/linux/
 ENV CCACHE_DIR=/ccache CCACHE_MAXSIZE=$compiler_cache_size CCACHE_STATSLOG=/ccache.log
-ENV CMAKE_BUILD_PARALLEL_LEVEL=$(nproc) $(env | grep -E '^(LANG|LC_[A-Z]+)=' | paste -sd ' ')
+ENV CMAKE_BUILD_PARALLEL_LEVEL=$(nproc)
 END
   # As in etcd's own image, the program runs as root, and there is no entry point.
   build --tag "$(grep -om1 'quay.io/.*' "$checkout/packaging/compose/compose.yaml")" - <<END
@@ -92,7 +99,7 @@ fi
 [ $# -gt 0 ] || die "name a command"
 mkdir -p "$cache/godwit/roots" "$compiler_cache"
 if [ "$(id -u)" != 0 ]; then
-  exec sudo env XDG_CACHE_HOME="$cache" CCACHE_DIR="$compiler_cache" \
+  exec sudo env PATH="$PATH" XDG_CACHE_HOME="$cache" CCACHE_DIR="$compiler_cache" \
     CCACHE_MAXSIZE="$compiler_cache_size" ${http_proxy:+"http_proxy=$http_proxy"} "$self" "$@"
 fi
 command -v podman >/dev/null || die "podman is missing: run scripts/setup"

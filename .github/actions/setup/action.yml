@@ -1,7 +1,7 @@
 # Prepares a debian:12 container for the project's scripts, which install their own packages.
 # A job must first install git and check out the repository: without git, the checkout has no .git.
 name: setup
-description: Installs micromamba and restores the compiler cache.
+description: Installs micromamba and the toolchain, and restores the compiler cache.
 
 inputs:
   cache:
@@ -21,6 +21,11 @@ runs:
       with:
         micromamba-binary-path: /usr/local/bin/micromamba
         init-shell: none
+    - run: scripts/toolchain --install
+      shell: bash
+    - uses: actions/setup-node@v4
+      with:
+        node-version: 26
     # All caches of a repository share 10 GB.
     - run: printf '%s\n' "CCACHE_DIR=$HOME/.cache/ccache" CCACHE_MAXSIZE=2G >>"$GITHUB_ENV"
       shell: bash

@@ -127,7 +127,8 @@ class FakeEtcd final : public etcd::Client {
  private:
   Task<void> answer(const Context& context) {
     constexpr Duration kTimeout = std::chrono::seconds(2);
-    GODWIT_CO_CHECK(co_await context.sleep(is_away ? kTimeout : std::chrono::milliseconds(1)));
+    const Duration delay = is_away ? kTimeout : std::chrono::milliseconds(1);
+    GODWIT_CO_CHECK(co_await context.sleep(delay));
     if (is_away) co_return fail(Code::unavailable, "no endpoint answers");
     std::vector<std::int64_t> over;
     for (const auto& [lease, end] : ends_) {

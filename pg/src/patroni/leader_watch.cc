@@ -274,7 +274,8 @@ asio::awaitable<void> LeaderWatch::follow_patroni() {
   while (!is_stopped()) {
     const bool is_silent = world_.mono_now() - kEtcdSilenceLimit > etcd_polled_at_;
     if (is_silent) co_await poll_members();
-    (void)co_await context_.sleep(is_silent ? kPatroniInterval : until_next(world_, kInterval));
+    const Duration pause = is_silent ? kPatroniInterval : until_next(world_, kInterval);
+    (void)co_await context_.sleep(pause);
   }
 }
 

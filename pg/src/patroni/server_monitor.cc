@@ -130,13 +130,14 @@ Task<void> ServerMonitor::reopen(ServerList servers) {
 asio::awaitable<void> ServerMonitor::probe_members(const std::optional<State>& state) {
   do {
     const std::vector<Member> members = members_in(state);
-    if (members.empty()) continue;
-    std::erase_if(probes_, [&](const auto& each) { return state->find(each.first) == nullptr; });
-    TaskGroup probes(world_.executor());
-    for (const Member& member : members) probes.spawn(probe(member, probes_[member.name]));
-    co_await probes.join();
-    round_trip_ = Duration::zero();
-    for (const auto& [name, each] : probes_) round_trip_ = std::max(round_trip_, each.round_trip);
+    if (!members.empty()) {
+      std::erase_if(probes_, [&](const auto& each) { return state->find(each.first) == nullptr; });
+      TaskGroup probes(world_.executor());
+      for (const Member& member : members) probes.spawn(probe(member, probes_[member.name]));
+      co_await probes.join();
+      round_trip_ = Duration::zero();
+      for (const auto& [name, each] : probes_) round_trip_ = std::max(round_trip_, each.round_trip);
+    }
   } while (co_await context_.sleep(probes_.empty() ? kMemberInterval / 10 : kProbeInterval));
 }
 

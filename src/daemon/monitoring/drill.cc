@@ -302,8 +302,9 @@ class Drill {
       co_return;
     }
     primary().removed = acknowledged_ - begun;
-    if (primary().verified && !co_await check_removal(primary())) {
-      fail_store(primary(), "still has the object that was removed", "see godwit status");
+    if (primary().verified) {
+      if (!co_await check_removal(primary()))
+        fail_store(primary(), "still has the object that was removed", "see godwit status");
     }
     Stores waiting = targets_to_test();
     std::erase_if(waiting, [](const StoreDrill* store) { return !store->verified; });

@@ -64,11 +64,12 @@ asio::awaitable<std::vector<CheckResult>> find_public_versions(const Context& co
                           .about = name,
                           .why = "deleted and overwritten objects remain below .godwit/versions/",
                           .todo = "deny public access to .godwit/, or turn keep_versions off"};
-      if (spec.scheme == "s3" && co_await node::is_public_bucket(context, spec, group.ca_file)) {
+      if (spec.scheme == "s3") {
+        if (!co_await node::is_public_bucket(context, spec, group.ca_file)) continue;
         finding.severity = Severity::warning;
         finding.what = "the bucket is public, including its older versions";
-      } else if (spec.scheme == "file" &&
-                 co_await is_public_directory(context.world(), spec.prefix)) {
+      } else if (spec.scheme == "file") {
+        if (!co_await is_public_directory(context.world(), spec.prefix)) continue;
         finding.severity = Severity::advice;
         finding.what = "older versions are public if a web server serves this directory";
       }

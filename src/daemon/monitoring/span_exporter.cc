@@ -43,7 +43,8 @@ asio::awaitable<void> SpanExporter::run(Context context) {
   const Context last = Context(context.world()).with_timeout(kLastExportTimeout);
   do {
     if (batch_.empty()) batch_ = queue_.take(kBatchSize);
-  } while (!batch_.empty() && co_await send_batch(last));
+    if (batch_.empty()) break;
+  } while (co_await send_batch(last));
   // Closing idle connections cannot fail in a way that matters now.
   if (client_) std::ignore = co_await client_->close();
 }

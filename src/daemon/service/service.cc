@@ -272,9 +272,10 @@ asio::awaitable<void> Service::sampling_loop() {
   const Context context = Context(world_).with_cancel(closing_.token());
   bool is_due = has_fixed_shards();  // other shards have yet to be claimed
   do {
-    if (!std::exchange(is_due, true)) continue;
-    for (auto& [name, watch] : watches_) co_await watch.sample(context);
-    for (const auto& [index, each] : shards_) each->log().summarize_due();
+    if (std::exchange(is_due, true)) {
+      for (auto& [name, watch] : watches_) co_await watch.sample(context);
+      for (const auto& [index, each] : shards_) each->log().summarize_due();
+    }
   } while (co_await context.sleep(until_next(world_, History::kInterval)));
 }
 

@@ -38,7 +38,10 @@ class FloodControlTest : public testing::Test {
     TaskGroup clients(world_.executor());
     for (int i = 0; i < 100; ++i) clients.spawn(flood(i < slow_clients_ ? 700ms : 0ms));
     Result<Duration> took;
-    for (int i = 0; i < 4 && co_await context_.sleep(500ms); ++i) took = co_await request("other");
+    for (int i = 0; i < 4; ++i) {
+      if (!co_await context_.sleep(500ms)) break;
+      took = co_await request("other");
+    }
     is_over_ = true;
     co_await clients.join();
     co_return took;

@@ -82,9 +82,10 @@ asio::awaitable<void> BucketImporter::run() {
     if (group_.failures != nullptr)
       group_.failures->record({"find buckets to import", ""}, started);
     pause = started ? kFirstImportRetry : std::min(pause * 3 / 2, kMaxImportRetry);
-    if (!started) continue;
-    const MonoTime next = world_.mono_now() + kImportScanInterval;
-    if (!co_await buckets_.import_wanted().wait(context, next)) break;
+    if (started) {
+      const MonoTime next = world_.mono_now() + kImportScanInterval;
+      if (!co_await buckets_.import_wanted().wait(context, next)) break;
+    }
   } while (co_await context.sleep(pause));
 }
 
@@ -108,7 +109,8 @@ asio::awaitable<void> BucketImporter::import_until_done(std::string name) {
     attempt_ended_.notify_all();
     if (group_.failures != nullptr)
       group_.failures->record({fmt::format("import the settings of '{}'", name), ""}, imported);
-    if (imported || !co_await context.sleep(pause)) break;
+    if (imported) break;
+    if (!co_await context.sleep(pause)) break;
     const bool is_denied = imported.error().code() == Code::permission_denied;
     pause = std::min(2 * pause, is_denied ? kMaxDeniedImportRetry : kMaxImportRetry);
   }

@@ -196,8 +196,8 @@ Task<void> OtherShards::answer_source(http::Exchange& link, const std::string& a
   if (!request) co_return malformed_call();
   http::EnvelopeExchange exchange(link, *std::move(request));
   http::ServerResponse response;
-  const S3Result<OpenSource> source =
-      co_await open_(exchange, has_range ? std::optional(range) : std::nullopt, response.headers);
+  const auto wanted = has_range ? std::optional(range) : std::nullopt;
+  const S3Result<OpenSource> source = co_await open_(exchange, wanted, response.headers);
   response.headers.set(kSourceHeader, to_base64(as_bytes(pack_source(source))));
   if (!source) co_return co_await link.respond(std::move(response));
   // Without a length, the body ends only after the store has verified the whole object.

@@ -192,8 +192,9 @@ Reply put_part(const Call& call) {
   GODWIT_CO_TRY(const std::string document,
                 co_await with_heartbeats(call, receive_part(call, upload, number), silence));
   // Ignore a send failure: the client has disconnected, so nobody is left to notify.
-  if (call.exchange.has_responded() && co_await call.exchange.send(as_bytes(document)))
-    std::ignore = co_await call.exchange.end();
+  if (call.exchange.has_responded()) {
+    if (co_await call.exchange.send(as_bytes(document))) std::ignore = co_await call.exchange.end();
+  }
   co_return call.response();
 }
 

@@ -63,7 +63,9 @@ asio::awaitable<void> LogOutbox::run(Context context, Send send) {
     while (!std::exchange(knows_destinations_, true)) {
       const Result<void> found = co_await find_destinations(context);
       failures_.report({"read the notifications", ""}, found);
-      if (!found && co_await context.sleep(kMaxSendPause)) knows_destinations_ = false;
+      if (!found) {
+        if (co_await context.sleep(kMaxSendPause)) knows_destinations_ = false;
+      }
     }
     for (auto& [destination, queue] : queues_) {
       if (queue.has_news && !std::exchange(queue.has_sender, true))

@@ -60,8 +60,9 @@ Task<void> await_install(const Context& context, ReplicaSet& stores, Leader& lea
                        .with(Outcome::applied));
   }
   const std::shared_ptr<Leader> next = (co_await stores.leader(context)).value_or(nullptr);
-  if (!next || !co_await next->wait_for_first_commit(context) || !next->has_committed() ||
-      is_stronger(stores.policy().mode, mode) ||
+  Result<void> waited;
+  if (next) waited = co_await next->wait_for_first_commit(context);
+  if (!next || !waited || !next->has_committed() || is_stronger(stores.policy().mode, mode) ||
       next->record().last_unproven() > leader.last_visible().epoch.number)
     co_return fail(Error(Code::unavailable, "the primary has failed, and the write may be lost")
                        .with(Outcome::unknown));
@@ -98,9 +99,8 @@ asio::awaitable<std::shared_ptr<Leader>> await_successor(const Context& context,
   std::shared_ptr<Leader> next = (co_await stores.leader(context)).value_or(nullptr);
   if (!next || next.get() == &leader || !next->check_loss()) co_return nullptr;
   const Context limited = context.with_timeout(kCommitPatience);
-  if (!co_await next->wait_for_first_commit(limited) ||
-      !co_await next->primary().replica()->sequencer().drain(limited))
-    co_return nullptr;
+  if (!co_await next->wait_for_first_commit(limited)) co_return nullptr;
+  if (!co_await next->primary().replica()->sequencer().drain(limited)) co_return nullptr;
   co_return next->has_committed() && next.get() == stores.current_leader() ? next : nullptr;
 }
 
@@ -455,8 +455,12 @@ Task<group::ReadResult> PrimaryGroup::read(const Context& context, const std::st
         return target->open_body(each, body, options.range);
       };
       const bool is_last = target == targets.back() && router_->excludes_primary(options);
-      Result<GetResult> object =
-          co_await (is_last ? open(context) : promptly<GetResult>(context, open));
+      Result<GetResult> object;
+      if (is_last) {
+        object = co_await open(context);
+      } else {
+        object = co_await promptly<GetResult>(context, open);
+      }
       if (!object) continue;
       server = target;
       co_return object;
@@ -568,8 +572,8 @@ asio::awaitable<bool> PrimaryGroup::scan_where_due(const Context& context) {
     const MonoTime begun = world_.mono_now();
     const ScanReport report = co_await scanner_of(*member).scan(context);
     const bool is_complete = !report.error && report.failed == 0;
-    const Result<void> finished =
-        is_complete ? co_await member->replica()->finish_scan(context, begun) : Result<void>();
+    Result<void> finished;
+    if (is_complete) finished = co_await member->replica()->finish_scan(context, begun);
     failures_.report({"end a scan", member->name()}, finished);
     if (context.check() && (!is_complete || !finished)) member->replica()->postpone_scan();
   }
@@ -587,11 +591,12 @@ asio::awaitable<void> PrimaryGroup::maintain() {
     omissions_ = omissions.value_or(omissions_);
     usage_ = (co_await replica().catalog().usage(background_, all_keys)).value_or(usage_);
     co_await scan_where_due(background_);
-    if (world_.mono_now() < next_expiry || stores_->current_leader() == nullptr) continue;
-    failures_.record({"delete expired data", ""}, co_await expire());
-    const Duration kept =
-        options_.keep_versions > Duration() ? options_.keep_versions : kExpiryInterval;
-    next_expiry = world_.mono_now() + std::min(kExpiryInterval, kept);
+    if (world_.mono_now() >= next_expiry && stores_->current_leader() != nullptr) {
+      failures_.record({"delete expired data", ""}, co_await expire());
+      const Duration kept =
+          options_.keep_versions > Duration() ? options_.keep_versions : kExpiryInterval;
+      next_expiry = world_.mono_now() + std::min(kExpiryInterval, kept);
+    }
   } while (co_await has_work_.wait(background_, world_.mono_now() + kRecheckInterval));
 }
 

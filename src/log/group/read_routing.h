@@ -14,7 +14,8 @@ template <class T>
   CancelSource has_responded(context.cancel());
   const auto watch = [&]() -> asio::awaitable<void> {
     const Context waiting = context.with_cancel(has_responded.token());
-    if (co_await waiting.sleep(std::chrono::seconds(1)) && waiting.check()) is_late.cancel();
+    const Result<void> slept = co_await waiting.sleep(std::chrono::seconds(1));
+    if (slept && waiting.check()) is_late.cancel();
   };
   TaskGroup watching(context.world().executor());
   watching.spawn(watch());

@@ -151,8 +151,9 @@ class Verifier {
     if (options_.level != VerifyLevel::content) {
       GODWIT_CO_TRY(listed, co_await list_spares(context_, member.store()));
     }
+    const auto* const names = listed ? &*listed : nullptr;
     for (const format::Table table : kOlderTables)
-      GODWIT_CO_CHECK(co_await read_table(member, table, listed ? &*listed : nullptr));
+      GODWIT_CO_CHECK(co_await read_table(member, table, names));
     co_return Result<void>();
   }
 

@@ -217,8 +217,8 @@ Task<void> Bodies::delete_discarded(const Context& context) {
     return unused;
   };
   const auto unused = co_await catalog_.read(context, select_unused);
-  const Result<void> deleted =
-      unused ? co_await log_.remove(context, *unused) : fail(unused.error());
+  Result<void> deleted = unused ? Result<void>() : fail(unused.error());
+  if (unused) deleted = co_await log_.remove(context, *unused);
   for (std::string& name : names) deleted ? mark_recorded(name) : discard(std::move(name));
   co_return deleted;
 }
@@ -367,8 +367,12 @@ Task<PutResult> Bodies::copy_pieces(const Context& context, std::span<const Piec
   if (!copied && copied.error().code() == Code::precondition_failed)
     copied = fail(
         Error(Code::unsupported, "the store refuses to copy a part").caused_by(copied.error()));
-  Result<PutResult> written = copied ? co_await multipart.complete(context, *upload, parts, options)
-                                     : fail(std::move(copied).error().with(Outcome::not_applied));
+  Result<PutResult> written;
+  if (copied) {
+    written = co_await multipart.complete(context, *upload, parts, options);
+  } else {
+    written = fail(std::move(copied).error().with(Outcome::not_applied));
+  }
   // `godwit prune uploads` removes the upload if this fails too.
   if (!written) std::ignore = co_await multipart.abort(context, *upload);
   co_return written;

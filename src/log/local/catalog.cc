@@ -5,6 +5,7 @@
 #include <map>
 
 #include "base/described.h"
+#include "base/text.h"
 #include "replica/format/version_key.h"
 
 namespace godwit::log {
@@ -369,7 +370,13 @@ Task<void> Catalog::transact_together(const Context& context,
   GODWIT_CO_CHECK(context.check());
   SharedWork own{std::move(work)};
   shared_.push_back(&own);
-  while (!own.result) co_await (is_sharing_ ? shared_ended_.wait() : run_shared(context.world()));
+  while (!own.result) {
+    if (is_sharing_) {
+      co_await shared_ended_.wait();
+    } else {
+      co_await run_shared(context.world());
+    }
+  }
   co_return *std::move(own.result);
 }
 

@@ -74,7 +74,11 @@ asio::awaitable<void> Checkpointer::run(Context context) {
       std::ignore = co_await became_due_.wait(context, std::min(next_renewal_, next_retry_));
       continue;
     }
-    written = co_await (renews ? renew(context) : write_if_due(context));
+    if (renews) {
+      written = co_await renew(context);
+    } else {
+      written = co_await write_if_due(context);
+    }
     if (renews && written) next_renewal_ = world_.mono_now() + kRenewalInterval;
     parts_.failures.record({"write a checkpoint", parts_.objects.store().identity().url}, written);
     if (!written) std::ignore = co_await context.sleep(kPauseAfterFailure);
@@ -86,8 +90,8 @@ Task<void> Checkpointer::write_if_due(const Context& context, Bytes limit) {
   if (!is_due(growth()) && growth().bytes < limit) co_return Result<void>();
   GODWIT_CO_CHECK(co_await gather_changes(context));
   const Layers bases = choose_bases();
-  co_return co_await (is_worth_extending(bases) ? write_delta(context, bases)
-                                                : write_full(context));
+  if (is_worth_extending(bases)) co_return co_await write_delta(context, bases);
+  co_return co_await write_full(context);
 }
 
 Task<void> Checkpointer::renew(const Context& context) {

@@ -98,7 +98,8 @@ asio::awaitable<void> Installer::install(Context context, std::string key) {
   Work& work = work_.at(key);
   const std::uint64_t change = work.changed;
   const MonoTime begun = world_.mono_now();
-  const Result<MonoTime> next = name ? co_await run_pass(context, key, change) : fail(name.error());
+  Result<MonoTime> next = name ? Result<MonoTime>() : fail(name.error());
+  if (name) next = co_await run_pass(context, key, change);
   parts_.failures.record({"install objects", parts_.store.identity().url}, next);
   if (next || next.error().code() == Code::no_space) is_store_full_ = !next;
   if (next && !refused_.contains(key)) {
@@ -190,7 +191,8 @@ Task<ExternalChange> Installer::inspect(const Context& context, const std::strin
   const auto inspected = inspected_.insert(key);
   const auto turn = co_await take_turn(context, key);
   ++inspections_;
-  Result<ExternalChange> change = turn ? co_await run_inspection(context, key) : fail(turn.error());
+  Result<ExternalChange> change = turn ? Result<ExternalChange>() : fail(turn.error());
+  if (turn) change = co_await run_inspection(context, key);
   --inspections_;
   inspected_.erase(inspected);
   if (is_paused_) changed_.notify_all();
@@ -252,10 +254,10 @@ Task<PutResult> Installer::change_name(const Context& context, const std::string
 /// Cancels the requests of `change_name` whenever the tenure is in question.
 asio::awaitable<void> Installer::watch_tenure(Context context) {
   constexpr Duration kInterval = std::chrono::seconds(1);
-  while (co_await has_name_requests_.wait_until(context, [this] { return name_requests_ > 0; }) &&
-         co_await context.sleep(kInterval)) {
-    if (name_requests_ > 0 &&
-        !co_await parts_.run.check_tenure(context.with_timeout(kInstallCheckLifetime)))
+  while (co_await has_name_requests_.wait_until(context, [this] { return name_requests_ > 0; })) {
+    if (!co_await context.sleep(kInterval)) break;
+    if (name_requests_ == 0) continue;
+    if (!co_await parts_.run.check_tenure(context.with_timeout(kInstallCheckLifetime)))
       std::exchange(tenure_, {}).cancel();
   }
 }
@@ -346,14 +348,25 @@ Task<void> Installer::wait_for_backlog(const Context& context, std::size_t max_k
 }
 
 Task<void> Installer::wait_until_idle(const Context& context) {
-  co_return co_await wait_until(context, [&] {
-    const MonoTime now = world_.mono_now();
+  const auto has_no_pass = [this] {
     const auto awaits_review = [this](const std::string& key) {
       return work_.at(key).awaits_review;
     };
     return std::ranges::all_of(not_installed_, awaits_review) && active_ == 0 &&
-           parts_.bodies.next_deletion() > now && (queue_.empty() || queue_.begin()->first > now);
-  });
+           (queue_.empty() || queue_.begin()->first > world_.mono_now());
+  };
+  const auto has_no_deletion = [this] { return parts_.bodies.next_deletion() > world_.mono_now(); };
+  GODWIT_CO_CHECK(co_await wait_until(context, has_no_pass));
+  // The catalog has forgotten these spares, so a stop must not end in the pause between two
+  // batches.
+  if (!has_no_deletion()) {
+    ++active_;
+    std::ignore = co_await delete_spares(context);  // `run` repeats and reports a failure.
+    --active_;
+    has_work_.notify_all();
+    changed_.notify_all();
+  }
+  co_return co_await wait_until(context, [&] { return has_no_pass() && has_no_deletion(); });
 }
 
 }  // namespace godwit::log

@@ -341,7 +341,9 @@ asio::awaitable<void> Journal::run(Context context) {
     apply_error_ = applied ? std::nullopt : std::optional(std::move(applied).error());
     notify();
     // Stuck entries may be in the log, so their bodies stay, and their names stay reserved.
-    if (apply_error_ && (parts_.run.error() || !co_await context.sleep(kApplyPause))) co_return;
+    if (!apply_error_) continue;
+    if (parts_.run.error()) co_return;
+    if (!co_await context.sleep(kApplyPause)) co_return;
   }
 }
 

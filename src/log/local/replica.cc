@@ -228,7 +228,8 @@ asio::awaitable<void> Replica::finish_adoption(Context context) {
   while (importer_->is_adopting()) {
     const Result<void> adopted = co_await importer_->adopt(context);
     resources_.failures.record({"adopt the objects", resources_.store.identity().url}, adopted);
-    if (!adopted && !co_await context.sleep(std::chrono::seconds(1))) break;
+    if (adopted) continue;
+    if (!co_await context.sleep(std::chrono::seconds(1))) break;
   }
 }
 
@@ -507,7 +508,8 @@ Task<Replica::Object> Replica::read(const Context& context, RowFinder find, Acce
     GODWIT_CO_TRY(OptionalRow row, co_await catalog_.read(context, find_with_body));
     if (!row || row->attributes().is_delete_marker()) co_return no_such_object();
     Result<GetResult> content = GetResult();
-    if (row->has_body()) content = body ? co_await access(*row, *body) : no_such_object();
+    if (row->has_body() && !body) content = no_such_object();
+    if (row->has_body() && body) content = co_await access(*row, *body);
     if (content) {
       Metadata stored = std::exchange(content->info, info_of(*row)).metadata;
       erase_own_metadata(stored);
@@ -543,8 +545,8 @@ Task<void> Replica::close(const Context& context) {
   const Duration late = installer_->late_until() - world_.mono_now();
   // Only this catalog may know the names that a late request can still write.
   if (late > Duration()) std::ignore = request_scan();  // `close` returns any error.
-  const Result<void> closed =
-      co_await run_->close(late > Duration() ? world_.wall_now() + late : WallTime());
+  const WallTime late_until = late > Duration() ? world_.wall_now() + late : WallTime();
+  const Result<void> closed = co_await run_->close(late_until);
   co_return finished ? closed : finished;
 }
 

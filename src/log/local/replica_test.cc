@@ -738,8 +738,11 @@ class Workload {
     co_await clients.join();
     done.cancel();
     co_await killer.join();
-    std::ignore =
-        co_await (node.store.conditions.is_dead ? Machine::kill(node) : Machine::close(node));
+    if (node.store.conditions.is_dead) {
+      std::ignore = co_await Machine::kill(node);
+    } else {
+      std::ignore = co_await Machine::close(node);
+    }
     if (below(3) == 0) ++machine_.disk;
     machine_.engine.crash(below(2) == 0 ? Crash::power : Crash::process);
     machine_.engine.restart();

@@ -80,7 +80,13 @@ Result<void> Sequencer::admit() const {
 
 asio::awaitable<void> Sequencer::enqueue(Write& write) {
   queued_.push_back(&write);
-  while (!write.awaited) co_await (is_deciding_ ? decided_.wait() : decide_queued());
+  while (!write.awaited) {
+    if (is_deciding_) {
+      co_await decided_.wait();
+    } else {
+      co_await decide_queued();
+    }
+  }
 }
 
 Task<void> Sequencer::write(const Context& context, Decision decision,

@@ -44,17 +44,17 @@ class MeshGroup::Write {
     GODWIT_CO_CHECK(check_options());
     GODWIT_CO_CHECK(set_.check_unique());
     GODWIT_CO_TRY(const std::vector<MeshStore*> order, candidates());
-    GODWIT_CO_TRY(auto lock, co_await (options_.expected || options_.merge
-                                           ? group_.locks_.lock_exclusive(context, key_)
-                                           : group_.locks_.lock_shared(context, key_)));
+    auto locking = options_.expected || options_.merge ? group_.locks_.lock_exclusive(context, key_)
+                                                       : group_.locks_.lock_shared(context, key_);
+    GODWIT_CO_TRY(auto lock, co_await std::move(locking));
     GODWIT_CO_CHECK(co_await gather(context, *order.front()));
     for (MeshStore* const store : order) {
       // A hung store must not use up the caller's time.
       const bool is_last = store == order.back() || !is_buffered();
       const Bytes size = put_ != nullptr ? put_->body->begun.size() : 0;
       const Duration patience = 2 * store->options().check_timeout + size / kMiB * 1s;
-      Result<Receipt> receipt =
-          co_await attempt(is_last ? context : context.with_timeout(patience), *store);
+      const Context limited = is_last ? context : context.with_timeout(patience);
+      Result<Receipt> receipt = co_await attempt(limited, *store);
       if (receipt) {
         lock.release();
         // After a failure, the sweep of uploads finds the other stores' copies of the parts.

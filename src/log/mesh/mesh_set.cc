@@ -69,7 +69,8 @@ asio::awaitable<void> MeshSet::drain(const Context& context) {
       }
     }
     if (std::exchange(last_progress, progress - work) != progress - work) moved = world_.mono_now();
-    if (work == 0 || !co_await context.sleep(10ms)) break;
+    if (work == 0) break;
+    if (!co_await context.sleep(10ms)) break;
   }
 }
 

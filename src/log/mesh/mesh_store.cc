@@ -6,6 +6,7 @@
 #include "log/decide/attributes.h"
 #include "log/local/resuming_body.h"
 #include "log/primary/local_set.h"
+#include "store/etag.h"
 #include "transfer/bodies.h"
 #include "transfer/verified_body.h"
 
@@ -110,8 +111,8 @@ class MeshStore::Merge {
         continue;
       }
       const bool is_sent = !turn && version.dot == offer_.versions.front().dot;
-      GODWIT_CO_CHECK(co_await fetch(version.row, &version == &next.versions.front(),
-                                     is_sent ? &**bytes : nullptr));
+      auto* const sent = is_sent ? &**bytes : nullptr;
+      GODWIT_CO_CHECK(co_await fetch(version.row, &version == &next.versions.front(), sent));
     }
     bool has_changed = false;
     const auto decision = [&](log::Draft& draft) {
@@ -455,7 +456,8 @@ Task<void> MeshStore::set_paused(const Context& context, bool is_paused) {
     is_paused ? session_.cancel() : void(session_ = CancelSource());
   parts_.on_change();
   // An unreachable store records its pause once it returns.
-  co_return fault() == nullptr ? co_await save(context) : Result<void>();
+  if (fault() != nullptr) co_return Result<void>();
+  co_return co_await save(context);
 }
 
 void MeshStore::set_limits(const log::MemberOptions& options) {
@@ -544,10 +546,12 @@ Task<ChangePage> MeshStore::changes(const Context& context, const ChangeQuery& q
     GODWIT_CO_CHECK(co_await count_backlog(context, query.reader, merged));
   const std::uint64_t before = changes_;
   GODWIT_CO_TRY(ChangePage page, co_await read_changes(context, after));
-  if (query.waits && page.end == query.after && !page.has_more &&
-      co_await changed_.wait_until(context.with_timeout(5s), [&] { return changes_ != before; })) {
-    GODWIT_CO_CHECK(co_await context.sleep(kLinger));
-    GODWIT_CO_TRY(page, co_await read_changes(context, after));
+  if (query.waits && page.end == query.after && !page.has_more) {
+    if (co_await changed_.wait_until(context.with_timeout(5s),
+                                     [&] { return changes_ != before; })) {
+      GODWIT_CO_CHECK(co_await context.sleep(kLinger));
+      GODWIT_CO_TRY(page, co_await read_changes(context, after));
+    }
   }
   GODWIT_CO_CHECK(check_session());
   page.may_vote = progress_.may_vote;

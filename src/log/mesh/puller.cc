@@ -22,8 +22,8 @@ asio::awaitable<void> Puller::run(Context until_closed) {
   const auto can_pull = [this] {
     return !store_.session().cancelled() && !source_.is_opening() && !source_.is_paused();
   };
-  while (co_await is_due_.wait_until(until_stopped.context(), can_pull) &&
-         until_stopped.context().check()) {
+  while (co_await is_due_.wait_until(until_stopped.context(), can_pull)) {
+    if (!until_stopped.context().check()) break;
     const CancelScope in_session(until_stopped.context(), store_.session());
     const Context& context = in_session.context();
     read_ = store_.progress().merged[source_.name()];
@@ -63,7 +63,8 @@ Task<void> Puller::pull(const Context& context, TaskGroup& merges) {
     merges.spawn(merge(context, std::move(offer), own));
   }
   finish_one(own);
-  if (page.has_more) co_return is_idle ? co_await context.sleep(100ms) : Result<void>();
+  if (page.has_more && is_idle) co_return co_await context.sleep(100ms);
+  if (page.has_more) co_return Result<void>();
   std::ignore = co_await has_room_.wait_until(context.with_timeout(is_idle ? 500ms : 50ms),
                                               [this] { return pages_.empty(); });
   co_return Result<void>();

@@ -244,8 +244,12 @@ Task<bool> Lease::depose(const Context& context, bool is_automatic) {
     co_return false;
   checked_ = world_.mono_now();
   const Context limited = context.with_timeout(patience());
-  const Result<void> held = co_await (revokes ? coordinator().revoke_lease(limited, from.lease)
-                                              : coordinator().check_lease(limited, from.lease));
+  Result<void> held;
+  if (revokes) {
+    held = co_await coordinator().revoke_lease(limited, from.lease);
+  } else {
+    held = co_await coordinator().check_lease(limited, from.lease);
+  }
   if (!held && held.error().code() != Code::not_found) co_return fail(held.error());
   if (held && !revokes) co_return false;
   // The primary does not confirm its lease while another target answers its heartbeats.

@@ -48,8 +48,13 @@ Task<void> NodeSet::Moves::act() {
     if (!begun && !from_.successor.empty()) GODWIT_CO_CHECK(co_await consider_offer());
     co_return begun;
   }
-  co_await (set_.is_draining_ ? set_veto() : lift_veto());
-  co_return co_await (from_.successor.empty() ? return_role() : consider_offer());
+  if (set_.is_draining_) {
+    co_await set_veto();
+  } else {
+    co_await lift_veto();
+  }
+  if (from_.successor.empty()) co_return co_await return_role();
+  co_return co_await consider_offer();
 }
 
 /// Makes `local` the primary, or else a working store, and closes the stores that have left.
@@ -238,9 +243,9 @@ Task<void> NodeSet::Moves::begin(const Succession& plan) {
   }
   GODWIT_CO_CHECK(co_await set_.begin_epoch(context(), epoch, first, from_.epoch - 1, naming));
   // Until here, another attempt may rely on the appointment instead of a target's word.
-  if (Result<void> amended =
-          from_.inherits_commits ? co_await amend(context(), std::nullopt) : Result<void>();
-      !amended) {
+  Result<void> amended;
+  if (from_.inherits_commits) amended = co_await amend(context(), std::nullopt);
+  if (!amended) {
     co_await set_.end_epoch();
     co_return amended;
   }
@@ -551,7 +556,8 @@ asio::awaitable<void> NodeSet::Moves::hand_over() {
       if (options.to.empty()) options.to = node->name();
     }
     if (!options.to.empty()) break;
-    if (!has_candidate || !co_await patient.sleep(100ms)) co_return;
+    if (!has_candidate) co_return;
+    if (!co_await patient.sleep(100ms)) co_return;
   }
   const Result<MoveReport> moved = co_await switch_over(options);
   set_.failures_.report({"hand over the role of primary", options.to}, moved);

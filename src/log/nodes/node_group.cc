@@ -38,7 +38,12 @@ Task<T> NodeGroup::route(const Context& context, std::function<Task<T>()> here,
   for (int attempts = 1;; ++attempts) {
     GODWIT_CO_TRY(RemoteNode* const primary, co_await stores_.locate(context));
     const std::uint32_t epoch = stores_.roles().state().epoch;
-    Result<Result<T>> answer = primary != nullptr ? co_await there(*primary) : co_await here();
+    Result<Result<T>> answer;
+    if (primary != nullptr) {
+      answer = co_await there(*primary);
+    } else {
+      answer = co_await here();
+    }
     const bool is_lost = !answer;
     const bool has_moved = stores_.roles().state().epoch != epoch;
     Result<T> result = flatten(std::move(answer));

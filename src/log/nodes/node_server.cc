@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include "base/checksum.h"
+#include "base/text.h"
 #include "log/nodes/download.h"
 #include "transfer/attributes.h"
 
@@ -332,8 +333,9 @@ class NodeServer::Call {
     GODWIT_CO_TRY(auto call, decode<Forwarded<EnvelopeCall>>(from_base64(header).value_or("")));
     const group::RequestChannel::Handler& handler = server_.parts_.group.handler();
     const auto permit = call.permit.id != 0 ? caller_->hold(call.permit, store_.name()) : nullptr;
-    if (handler && stores_.has_primary() && (!permit || co_await permit->activate()))
-      co_await handler(exchange_, std::move(call.arguments.envelope), permit);
+    bool is_accepted = handler && stores_.has_primary();
+    if (is_accepted && permit) is_accepted = static_cast<bool>(co_await permit->activate());
+    if (is_accepted) co_await handler(exchange_, std::move(call.arguments.envelope), permit);
     if (!exchange_.has_responded()) co_await http::refuse_call(exchange_, http::kDeclinedStatus);
     co_return Result<void>();
   }

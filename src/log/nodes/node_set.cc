@@ -279,9 +279,11 @@ asio::awaitable<void> NodeSet::supervise(Context context) {
       served_ = world_.mono_now();
     // A failing step must not be repeated at the pace of the heartbeats that it causes.
     const Context pause = context.with_timeout(kHeartbeatInterval);
-    std::ignore =
-        co_await (acted ? changed_.wait(pause)
-                        : changed_.wait_until(pause, [&] { return state().epoch != epoch; }));
+    if (acted) {
+      std::ignore = co_await changed_.wait(pause);
+    } else {
+      std::ignore = co_await changed_.wait_until(pause, [&] { return state().epoch != epoch; });
+    }
   }
 }
 
@@ -464,7 +466,8 @@ Task<MoveReport> NodeSet::move_primary(const Context& context, const MoveOptions
   if (state().epoch != epoch || options.to == state().primary)
     co_return fail(Code::precondition_failed, fmt::format("'{}' is the primary", state().primary));
   Moves moves(*this, context);
-  co_return co_await (is_failover ? moves.fail_over(options) : moves.switch_over(options));
+  if (is_failover) co_return co_await moves.fail_over(options);
+  co_return co_await moves.switch_over(options);
 }
 
 Task<void> NodeSet::pause_failover(const Context& context, bool is_paused) {

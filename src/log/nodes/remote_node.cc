@@ -59,7 +59,8 @@ class RemoteNode::Permitted {
   /// A permit must not outlast the one with which the request has reached this node.
   static Task<void> prepare(const Context& context) {
     WritePermit* const own = context.permit();
-    co_return own != nullptr ? co_await own->ensure(http::kFirstPermitPeriod) : Result<void>();
+    if (own == nullptr) co_return Result<void>();
+    co_return co_await own->ensure(http::kFirstPermitPeriod);
   }
   [[nodiscard]] const http::PermitTerms& terms() const { return terms_; }
   asio::awaitable<void> expire(const Context& context, const Error& error) {
@@ -126,8 +127,9 @@ asio::awaitable<void> RemoteNode::run(Context until_closed) {
     const bool is_dying = contact_.refusals > 0 && sent - contact_.responded < lease_period_;
     const Context pause =
         context.with_deadline(sent + (is_dying ? kUrgentHeartbeatInterval : kHeartbeatInterval));
-    while (co_await is_due_.wait_until(pause, [this] { return is_hurried_ || has_progress_; }) &&
-           !is_hurried_ && co_await pause.sleep(kProgressDelay)) {
+    while (co_await is_due_.wait_until(pause, [this] { return is_hurried_ || has_progress_; })) {
+      if (is_hurried_) break;
+      if (!co_await pause.sleep(kProgressDelay)) break;
       has_progress_ = false;
       if (!contact_.failure && lacks_news()) break;
     }
@@ -252,8 +254,8 @@ Task<std::string> RemoteNode::send(const Context& context, const http::RpcClient
   const std::optional<Bytes> size = is_streamed ? bytes->rest.size : begun.size();
   const CancelScope while_present(context,
                                   &client == &heartbeats_ ? CancelToken() : presence_.token());
-  Result<std::string> reply = co_await client.send(
-      while_present.context(), name, "", body, size ? frame.size() + *size : http::kUnknownSize);
+  const Bytes total = size ? frame.size() + *size : http::kUnknownSize;
+  Result<std::string> reply = co_await client.send(while_present.context(), name, "", body, total);
   if (!reply) co_return fail(explain(*this, context, std::move(reply).error()));
   heard_ = world_.mono_now();
   co_return reply;
@@ -367,7 +369,8 @@ RemoteNode::Answer<Receipt> RemoteNode::write(const Context& context, WriteCall 
   arguments.permit = permit.terms();
   auto reply = co_await call<Receipt>(context, forwarding_, "write", std::move(arguments), bytes);
   if (!reply) {
-    co_await permit.expire(ends_with_epoch ? in_epoch.context() : context, reply.error());
+    const Context& waiting = ends_with_epoch ? in_epoch.context() : context;
+    co_await permit.expire(waiting, reply.error());
     co_return fail(std::move(reply).error());
   }
   const bool is_applied = !reply->error || reply->error->outcome() == Outcome::applied;
@@ -390,8 +393,8 @@ Task<void> RemoteNode::forward(const Context& context, const group::WholeRequest
       while_present.context(), "request", header, request.body,
       request.size.value_or(http::kUnknownSize),
       request.is_streamed ? http::Expect::continue_100 : http::Expect::nothing);
-  Result<void> received =
-      response ? co_await request.receive(*response->body) : fail(response.error());
+  Result<void> received = response ? Result<void>() : fail(response.error());
+  if (response) received = co_await request.receive(*response->body);
   if (received) co_return received;
   const bool may_write =
       is_write && (response || response.error().outcome() != Outcome::not_applied);

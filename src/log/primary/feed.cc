@@ -281,7 +281,8 @@ asio::awaitable<void> Feed::run(Context in_epoch) {
   adoption.spawn(await_adoption(context));
   presence_.cancel();
   const auto is_available = [this] { return target().is_available(); };
-  for (Duration pause{}; co_await changed_.wait_until(context, is_available) && context.check();) {
+  for (Duration pause{}; co_await changed_.wait_until(context, is_available);) {
+    if (!context.check()) break;
     const MonoTime begun = world_.mono_now();
     if (presence_.token().cancelled()) {
       presence_ = CancelSource(context.cancel());
@@ -307,7 +308,8 @@ asio::awaitable<void> Feed::run(Context in_epoch) {
 }
 
 asio::awaitable<void> Feed::await_adoption(Context context) {
-  if (!co_await primary().importer().wait_until_adopted(context) || !context.check()) co_return;
+  if (!co_await primary().importer().wait_until_adopted(context)) co_return;
+  if (!context.check()) co_return;
   adopted_ = last_index_;
   report_news();
 }
@@ -349,8 +351,8 @@ Task<void> Feed::jump(const Context& context) {
                        .replays = term_.replays};
   auto differences = co_await compare_rows(context, primary(), target().target(), header,
                                            [this] { last_progress_ = world_.mono_now(); });
-  const Result<void> result =
-      differences ? co_await hand_over(context, differences->set_aside) : fail(differences.error());
+  Result<void> result = differences ? Result<void>() : fail(differences.error());
+  if (differences) result = co_await hand_over(context, differences->set_aside);
   RowMap rows = *std::exchange(changed_during_jump_, std::nullopt);
   GODWIT_CO_CHECK(result);
 

@@ -435,9 +435,8 @@ Task<void> Follower::refill_if_deletes_wait(const Context& context) {
 /// Ends the initial sync once the store has every body that any store has.
 asio::awaitable<void> Follower::watch_filling(Context context) {
   Replica& replica = parts_.replica;
-  if (!journal().notes().is_filling() ||
-      !co_await changed_.wait_until(context, [this] { return latest_.adopted > 0; }))
-    co_return;
+  if (!journal().notes().is_filling()) co_return;
+  if (!co_await changed_.wait_until(context, [this] { return latest_.adopted > 0; })) co_return;
   const Position adopted{last_session_.epoch, latest_.adopted};
   const auto count_missing = [](const CatalogRows& rows) {
     return rows.usage(std::string(kMissingUsage));

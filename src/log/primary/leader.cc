@@ -313,9 +313,9 @@ Task<StagedBody> Leader::stage(const Context& context, const std::string& key,
   const bool may_need_target = voters_.need_of(mode).count > 0 ||
                                (policy_.degrades && policy_.has_members() && mode != Mode::async);
   const bool is_alone = !may_need_target || replica().stager().stays_inline(key, bytes);
-  Result<StagedBody> staged =
-      co_await (is_alone ? replica().stage(working.context(), to, bytes)
-                         : stage_at_once(working.context(), to, bytes, mode));
+  Task<StagedBody> staging = is_alone ? replica().stage(working.context(), to, bytes)
+                                      : stage_at_once(working.context(), to, bytes, mode);
+  Result<StagedBody> staged = co_await std::move(staging);
   // An empty segment shows whether the store is down, so that a retry waits for the failover.
   if (!staged && staged.error().code() == Code::unavailable && !feeds_.empty() &&
       !staged.error().where().store.empty()) {
@@ -383,7 +383,9 @@ Task<StagedBody> Leader::stage_at_once(const Context& context, const Destination
   // The whole log would wait while a target fetches the body, or fails to.
   while (true) {
     // A failed member is exchanged first. The write repeats this wait, and reports its error.
-    if (policy_.degrades && co_await wait_for_targets(context, mode)) need = voters_.need_of(mode);
+    if (policy_.degrades) {
+      if (co_await wait_for_targets(context, mode)) need = voters_.need_of(mode);
+    }
     const auto next = std::ranges::find_if(need.feeds, is_untried);
     if (suffices() || next == need.feeds.end()) break;
     Copy& copy = copies.emplace_back(Copy{*next});
@@ -608,13 +610,14 @@ asio::awaitable<void> Leader::replay(Context context) {
   for (Duration pause = kMinPause; co_await changed_.wait_until(context, has_work);) {
     replay_ = Replay::running;
     const Result<void> drained = co_await replica().sequencer().drain(context);
-    const Result<bool> has_ended =
-        drained ? co_await replay_set_aside(context, replica(), policy_) : fail(drained.error());
+    Result<bool> has_ended = drained ? Result<bool>() : fail(drained.error());
+    if (drained) has_ended = co_await replay_set_aside(context, replica(), policy_);
     parts_.failures.record({"replay set-aside writes", ""}, has_ended);
     if (replay_ == Replay::running && has_ended == true) replay_ = Replay::done;
     changed_.notify_all();
     pause = replay_ == Replay::running ? std::min<Duration>(2 * pause, 10s) : kMinPause;
-    if (replay_ != Replay::done && !co_await context.sleep(pause)) break;
+    if (replay_ == Replay::done) continue;
+    if (!co_await context.sleep(pause)) break;
   }
 }
 

@@ -319,8 +319,9 @@ Task<void> LocalSet::reclaim(const Context& context) {
   next_reclaim_ = world_.mono_now() + 1s;
   for (const Member& member : members_) {
     const Context limited = context.with_timeout(member.options().check_timeout);
-    if (member.is_displaced() && co_await member.replica()->is_free(limited) != true)
-      co_return context.check();
+    if (member.is_displaced()) {
+      if (co_await member.replica()->is_free(limited) != true) co_return context.check();
+    }
   }
   world_.mark("a displaced process opens the stores again");
   co_await reopen(context, members());
@@ -355,7 +356,8 @@ Task<void> LocalSet::await_readable(const Context& context) {
   // An empty or paused store must not deny the writes of the unreachable stores.
   if (!leader && (replica().journal().received().empty() || local_->is_paused()))
     co_return fail(*obstacle_);
-  co_return leader ? co_await leader->wait_for_first_commit(context) : Result<void>();
+  if (!leader) co_return Result<void>();
+  co_return co_await leader->wait_for_first_commit(context);
 }
 
 // Epochs.

@@ -86,7 +86,9 @@ Task<void> ReplicaSet::open_members(const Context& context) {
     }
     Error fault = *local_->fault();
     MountPoint* const mount = local_->store().mount_point();
-    if (mount != nullptr && !co_await mount->name(context)) {
+    Result<std::string> place;
+    if (mount != nullptr) place = co_await mount->name(context);
+    if (!place) {
       fault = std::move(fault).with_hint(
           "mount the disk or restore the directory, or else start with a new data_dir");
     }
@@ -386,8 +388,9 @@ asio::awaitable<void> ReplicaSet::drain(const Context& context) {
   for (Peer* const store : peers()) {
     // A store that throttles fails its health checks, but has only asked for a later attempt.
     const Context patient = context.with_timeout(store->options().sync_timeout);
-    while (!co_await catch_up(context, *store) && store->fault() != nullptr &&
-           store->fault()->code() == Code::throttled && co_await patient.sleep(100ms)) {
+    while (!co_await catch_up(context, *store)) {
+      if (store->fault() == nullptr || store->fault()->code() != Code::throttled) break;
+      if (!co_await patient.sleep(100ms)) break;
     }
   }
 }

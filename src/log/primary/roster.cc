@@ -76,7 +76,8 @@ asio::awaitable<void> Roster::keep_names(Context context) {
     if (recorded) named_ = may_be_named_ = names;
     parts_.on_change();
     // The status shows the coordinator's error.
-    if (!recorded && !co_await context.sleep(kSuspicion)) break;
+    if (recorded) continue;
+    if (!co_await context.sleep(kSuspicion)) break;
   }
 }
 

@@ -110,8 +110,9 @@ Task<Run::Opened> Run::open(const Context& context, const Context& background, L
                             RowLoader& loader) {
   LogReader reader(objects, loader);
   const MonoTime begun = context.world().mono_now();
-  const auto fence = objects.fencing() == Fencing::seals ? seal : claim;
-  GODWIT_CO_TRY(Fenced fenced, co_await fence(context, objects, reader));
+  Task<Fenced> fencing = objects.fencing() == Fencing::seals ? seal(context, objects, reader)
+                                                             : claim(context, objects, reader);
+  GODWIT_CO_TRY(Fenced fenced, co_await std::move(fencing));
   std::unique_ptr<Run> run(new Run(background, objects, fenced.id, fenced.tail, begun));
   // Only a first segment fixes the previous run's end, and shows that the log is no longer closed.
   if (objects.fencing() != Fencing::seals) GODWIT_CO_CHECK(co_await run->begin(context));
@@ -260,7 +261,8 @@ asio::awaitable<void> Run::append(Batch& batch) {
   for (Result<void> sent; !(sent = co_await send(batch, place, bytes));) {
     batch.failure = sent.error();
     notify();
-    if (error_ || !co_await background_.with_cancel(closing_.token()).sleep(kRepeatPause))
+    if (error_) co_return end_with(std::move(sent).error());
+    if (!co_await background_.with_cancel(closing_.token()).sleep(kRepeatPause))
       co_return end_with(std::move(sent).error());
   }
   batch.progress = Progress::written;

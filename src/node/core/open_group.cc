@@ -181,8 +181,9 @@ Task<LogGroupSetup::Member> open_log_store(GroupResources resources, std::string
   resources.catalogs.place(home);
   // Create a store's directory only at the first open. Later, its absence means a lost disk.
   const auto has_catalog = [&] { return world.disk().stat(home.directory).has_value(); };
-  if (occasion == Occasion::addition || !co_await run_blocking(world, has_catalog))
-    co_await resources.opener.try_create(context, member, *store);
+  bool is_known = false;
+  if (occasion != Occasion::addition) is_known = co_await run_blocking(world, has_catalog);
+  if (!is_known) co_await resources.opener.try_create(context, member, *store);
   co_return LogGroupSetup::Member{std::move(store), home.directory};
 }
 

@@ -79,7 +79,9 @@ asio::awaitable<void> ReadSources::watch(Context context, ReadSource& source) {
     const Context until_due = context.with_timeout(interval);
     const auto has_failed = [&source] { return !source.health; };
     const bool is_retry = (co_await failed_.wait_until(until_due, has_failed)).has_value();
-    if (is_retry && !co_await context.sleep(std::min(interval, kMarkerRetryInterval))) co_return;
+    if (is_retry) {
+      if (!co_await context.sleep(std::min(interval, kMarkerRetryInterval))) co_return;
+    }
     if (!context.check()) co_return;
     co_await check_health(context, source);
   }

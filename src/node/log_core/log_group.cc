@@ -90,7 +90,8 @@ class LogShutdown final : public Shutdown {
     co_return left;
   }
   asio::awaitable<CloseReport> await_callers(const Context& context, Callers callers) override {
-    while (callers.are_running() && co_await context.sleep(std::chrono::milliseconds(5))) {
+    while (callers.are_running()) {
+      if (!co_await context.sleep(std::chrono::milliseconds(5))) break;
     }
     co_await drain(context);
     CloseReport left = report();
@@ -101,7 +102,8 @@ class LogShutdown final : public Shutdown {
       left.in_doubt = 0;
     for (log::Peer* const store : stores.peers()) {
       const Context brief = context.with_timeout(kLastInstallsTimeout);
-      if (store->report().holes > 0 || !co_await stores.catch_up(brief, *store)) continue;
+      if (store->report().holes > 0) continue;
+      if (!co_await stores.catch_up(brief, *store)) continue;
       std::erase_if(left.backlogs, [store](auto& each) { return each.target == store->name(); });
     }
     left.drained = left.in_doubt == 0 && left.backlogs.empty();

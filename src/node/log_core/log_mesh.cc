@@ -154,7 +154,8 @@ class MeshShutdown final : public Shutdown {
     co_return left;
   }
   asio::awaitable<CloseReport> await_callers(const Context& context, Callers callers) override {
-    while (callers.are_running() && co_await context.sleep(std::chrono::milliseconds(5))) {
+    while (callers.are_running()) {
+      if (!co_await context.sleep(std::chrono::milliseconds(5))) break;
     }
     co_await drain(context);
     co_return report();

@@ -42,11 +42,12 @@ Task<void> await_returned_stores(const Context& context, log::ReplicaSet& stores
   for (log::Member* const store : stores.members()) {
     if (has_failed(store)) store->check_soon();
   }
-  while (std::ranges::any_of(stores.members(), has_failed) && co_await brief.sleep(kInterval)) {
+  while (std::ranges::any_of(stores.members(), has_failed)) {
+    if (!co_await brief.sleep(kInterval)) break;
   }
   const Context opening = context.with_timeout(std::chrono::seconds(10));
-  while (std::ranges::any_of(stores.members(), &log::Member::is_opening) &&
-         co_await opening.sleep(kInterval)) {
+  while (std::ranges::any_of(stores.members(), &log::Member::is_opening)) {
+    if (!co_await opening.sleep(kInterval)) break;
   }
   co_return context.check();
 }

@@ -42,7 +42,9 @@ asio::awaitable<std::string> find_other_name(const Context& context,
     if (marker) marked.push_back(&target);
   }
   // Two deployments can have the same names, and an opening would displace the other's process.
-  if (marked.size() > 1 && !co_await have_one_origin(context, marked)) co_return "";
+  if (marked.size() > 1) {
+    if (!co_await have_one_origin(context, marked)) co_return "";
+  }
   co_return primary->group;
 }
 

@@ -39,6 +39,12 @@ template <class Work, class... Args>
     co_return work(args...);
   }
 }
+/// GCC 16 crashes if the frame above holds a pointer to a function whose signature has a private
+/// type.
+template <class Function, class... Args>
+[[nodiscard]] TaskOf<Function*, Args...> deferred(Function* function, Args&... args) {
+  return deferred(std::bind_front(function), args...);
+}
 
 /// Runs `task` on the executor of `world`, and resumes the caller on the caller's own executor.
 template <class T>

@@ -47,7 +47,8 @@ asio::awaitable<void> RecordFolder::run() {
   for (MonoTime next{}; co_await context.world().sleep_until(next, context.cancel());) {
     const MonoTime begun = context.world().mono_now();
     // The local copy is trusted only if the group is unreachable.
-    const bool has_local_copy = !is_loaded_ && !source_ && (co_await load_local_copy()).has_value();
+    bool has_local_copy = false;
+    if (!is_loaded_ && !source_) has_local_copy = (co_await load_local_copy()).has_value();
     const Result<void> refreshed = co_await catch_up(kMaxChangeWait);
     if (has_local_copy) set_loaded();
     if (!context.check()) break;
@@ -94,8 +95,8 @@ Task<bool> RecordFolder::fetch_page(Duration max_wait) {
   const Context context = group_.context.with_timeout(kListTimeout);
   const std::uint64_t requested = generation_;
   const auto request = requests_.insert(requested);
-  Result<group::RecordChanges> response = co_await (
-      source_ ? source_(context, query) : group_.replicas->record_changes(context, query));
+  auto asking = source_ ? source_(context, query) : group_.replicas->record_changes(context, query);
+  Result<group::RecordChanges> response = co_await std::move(asking);
   requests_.erase(request);
   GODWIT_CO_TRY(group::RecordChanges changes, std::move(response));
   if (changes.is_restart) {

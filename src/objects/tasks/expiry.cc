@@ -80,7 +80,9 @@ asio::awaitable<void> Expiry::run_rules(std::string group_name) {
       if (schedule.pass->is_done()) end_pass(group, name, schedule, schedule.pass->result());
       is_busy = is_busy || schedule.pass.has_value();
     }
-    if (!is_busy && !co_await group.context.sleep(check_interval())) break;
+    if (!is_busy) {
+      if (!co_await group.context.sleep(check_interval())) break;
+    }
     update(group_name, schedules);
   }
 }

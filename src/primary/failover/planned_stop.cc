@@ -18,9 +18,11 @@ asio::awaitable<void> PlannedStop::run(Context context) {
   const auto has_work = [&] {
     return may_lift() || (is_stopping_ && has_veto() && role_.state().veto != sent);
   };
-  while (context.check() && co_await role_.availability().wait_until(context, has_work)) {
+  while (context.check()) {
+    if (!co_await role_.availability().wait_until(context, has_work)) break;
     if (may_lift()) {
-      if (!co_await are_writes_safe(context) || !may_lift()) {
+      const auto is_safe = co_await are_writes_safe(context);
+      if (!is_safe || !may_lift()) {
         co_await role_.sleep(context, kVetoCheckInterval);
         continue;
       }

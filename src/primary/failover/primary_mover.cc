@@ -629,16 +629,18 @@ Task<void> PrimaryMover::find_at_risk(const Context& context, replica::Peer& to,
     if (!catalog::kind_of(key).is_user_data) continue;
     GODWIT_CO_TRY(const auto record,
                   co_await primary.record_of(context, key, replica::Pending::included));
-    const bool is_undone = succession.sets_aside(key, record, changed) ||
-                           co_await undoes_delete(limited, to, succession, key, record);
-    bool is_safe = !is_undone && co_await has_applied(limited, to, key, record);
+    bool is_undone = succession.sets_aside(key, record, changed);
+    if (!is_undone) is_undone = co_await undoes_delete(limited, to, succession, key, record);
+    bool is_safe = false;
+    if (!is_undone) is_safe = co_await has_applied(limited, to, key, record);
     if (is_safe) continue;
     ++report.lacking;
     for (replica::Peer* const other : succession.suppliers) {
       if (!is_safe && !is_undone) is_safe = co_await has_applied(limited, *other, key, record);
     }
     if (is_safe) continue;
-    if (has_commits && co_await lacks_only_tentative(limited, primary, to, key)) {
+    if (has_commits) is_safe = co_await lacks_only_tentative(limited, primary, to, key);
+    if (is_safe) {
       --report.lacking;  // the request has not succeeded, so nothing is missing
       continue;
     }

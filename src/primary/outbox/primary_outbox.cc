@@ -212,7 +212,8 @@ asio::awaitable<void> PrimaryOutbox::drain(Context context, Queue& queue) {
       if (queue.delivered != delivered) pause = {};
       next_sweep = node_.world.mono_now() + pause;
     }
-    if (queue.fresh.empty() && !co_await written_.wait(context, next_sweep)) break;
+    if (!queue.fresh.empty()) continue;
+    if (!co_await written_.wait(context, next_sweep)) break;
   }
 }
 

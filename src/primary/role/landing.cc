@@ -184,7 +184,8 @@ Task<void> Landing::land(const Context& context, Member& primary) {
   GODWIT_CO_CHECK(co_await set_aside_all(context, primary));
   if (!has_plan(primary)) co_return fail(primary_changed());
   const bool asks_other = plan_.complete != nullptr && is_available(*plan_.complete);
-  co_return co_await cuts.end(context, asks_other ? *plan_.complete : *primary.replica);
+  replica::Peer& source = asks_other ? *plan_.complete : *primary.replica;
+  co_return co_await cuts.end(context, source);
 }
 
 /// Waits until the primary has the changes of `donor`, or `donor` is lost.
@@ -240,8 +241,8 @@ Task<void> Landing::set_aside(const Context& context, const Member& primary, std
         has_version_ahead(plan.newest, key, earlier->record))
       earlier.reset();
   }
-  co_return co_await primary.replica->cuts().set_aside(context, key, plan.newest,
-                                                       earlier ? &*earlier : nullptr);
+  const auto* const before = earlier ? &*earlier : nullptr;
+  co_return co_await primary.replica->cuts().set_aside(context, key, plan.newest, before);
 }
 
 Task<void> Landing::until(const Context& context, const Member& primary, Stage stage) {
@@ -250,8 +251,9 @@ Task<void> Landing::until(const Context& context, const Member& primary, Stage s
   const auto has_arrived = [&] {
     return !primary.is_landing() || (stage == Stage::planned && has_plan(primary));
   };
-  if (has_arrived() || co_await role_.availability().wait_until(limited, has_arrived))
-    co_return primary.replica->is_target() ? fail(primary_changed()) : Result<void>();
+  Result<void> arrived;
+  if (!has_arrived()) arrived = co_await role_.availability().wait_until(limited, has_arrived);
+  if (arrived) co_return primary.replica->is_target() ? fail(primary_changed()) : Result<void>();
   if (context.cancel().cancelled()) co_return context.check();
   const std::string cause = error_ ? ": " + error_->message() : "";
   co_return fail(Error(Code::unavailable,

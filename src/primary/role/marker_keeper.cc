@@ -196,7 +196,8 @@ asio::awaitable<void> MarkerKeeper::close() {
       update(*member, kNoteRetryDelay);
       is_busy = is_busy || attempts_[member->name()].is_running;
     }
-    if (is_busy && !co_await role_.availability().wait(limited)) break;
+    if (!is_busy) continue;
+    if (!co_await role_.availability().wait(limited)) break;
   }
   closed_.cancel();
   co_await writes_.join();

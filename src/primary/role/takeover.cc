@@ -484,7 +484,9 @@ Task<void> Takeover::advance(const Context& context, Source& source) {
   if (!replicas_.follower(*primary, peer).has_all_up_to(source.goal.end)) co_return Result<void>();
   // `sync` writes will wait for a former primary, and its catalog can outlive the store.
   const bool is_former = role_.state().member(peer.name()).is_former;
-  if (is_former && !co_await is_working(limited, peer)) co_return Result<void>();
+  if (is_former) {
+    if (!co_await is_working(limited, peer)) co_return Result<void>();
+  }
   if (epoch != role_.epoch()) co_return Result<void>();
   if (is_former && !source.begun) source.begun = peer.self().counter;
   source.is_caught_up = source.has_finished();

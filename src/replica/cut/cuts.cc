@@ -166,7 +166,8 @@ Task<void> Cuts::maintain(const Context& context) {
   if (!(log_.is_record_due() || is_torn_primary()) || state_lock_.held(kStateLock))
     co_return Result<void>();
   GODWIT_CO_TRY(const Held locked, co_await lock(context));
-  co_return co_await log_.record(context, is_torn_primary() ? catalog::CutState() : state());
+  const catalog::CutState recorded = is_torn_primary() ? catalog::CutState() : state();
+  co_return co_await log_.record(context, recorded);
 }
 
 Task<void> Cuts::import_record(const Context& context) {

@@ -59,8 +59,10 @@ class CheckedListing final : public Listing {
     suspects = core_.exposed.keys();
     GODWIT_CO_TRY(Entries page, co_await listing.next(context));
     suspects.merge(core_.exposed.keys());
-    if (core_.catalog.self().holes > 0)
-      GODWIT_CO_CHECK(co_await add_holes(context, page.empty() ? "" : page.back().key, suspects));
+    if (core_.catalog.self().holes > 0) {
+      const std::string last = page.empty() ? "" : page.back().key;
+      GODWIT_CO_CHECK(co_await add_holes(context, last, suspects));
+    }
     for (ListEntry& entry : page) {
       if (entry.is_prefix) continue;
       GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(context, entry.key));

@@ -50,7 +50,8 @@ Task<void> Importer::import_write(const Held& held, const ObjectInfo& object, Hy
   const StoredObject stored{object.size, object.etag};
   // A rebuilt catalog may not know the S3 version yet that the object has overwritten.
   const bool must_lose = kind_of(held.key()).is_in_history && !core_.policies.is_empty();
-  GODWIT_CO_CHECK(co_await intents_.record_applied(held, time, must_lose ? 0 : epoch(), stored));
+  const auto rank = must_lose ? 0 : epoch();
+  GODWIT_CO_CHECK(co_await intents_.record_applied(held, time, rank, stored));
   throttle_.forget(held.key());
   co_return Result<void>();
 }

@@ -297,18 +297,19 @@ Task<ExternalChange> Reconciler::reconcile(const Context& context, const Held& h
   // The previous write may have finished, with its result still queued for commit.
   const bool is_pending = core_.catalog.pending().contains(key);
   if (is_pending) GODWIT_CO_CHECK(co_await core_.catalog.find_latest(context, key));
-  GODWIT_CO_TRY(const auto version, co_await match(context, key, object ? &*object : nullptr));
+  const ObjectInfo* const found = object ? &*object : nullptr;
+  GODWIT_CO_TRY(const auto version, co_await match(context, key, found));
   if (version && options.matched != nullptr) *options.matched = object;
   if (version) co_return ExternalChange::none;
   GODWIT_CO_TRY(const KeyRecord record, co_await key_record(context, key));
   const auto stamp = object ? core_.stamp(*object, key) : Stamp{.dot = kNoObject};
   Result<ExternalChange> change;
   if (record.stored.is_hole()) {
-    change = co_await reconcile_hole(context, held, record, object ? &*object : nullptr, options);
+    change = co_await reconcile_hole(context, held, record, found, options);
   } else if (stamp && core_.exposed.is_abandoned(key, stamp->dot)) {
-    change = co_await undo_late_write(context, held, record, object ? &*object : nullptr);
+    change = co_await undo_late_write(context, held, record, found);
   } else if (kind_of(key).has_value_in_catalog) {
-    change = co_await reconcile_system_record(context, held, record, object ? &*object : nullptr);
+    change = co_await reconcile_system_record(context, held, record, found);
   } else if (object) {
     change = co_await reconcile_object(context, held, *object, record, options);
   } else {
@@ -721,7 +722,8 @@ Task<void> Reconciler::repair_object(const Context& context, const std::string& 
   GODWIT_CO_CHECK(co_await core_.catalog.find_latest(context, key));  // waits for queued commits
   GODWIT_CO_TRY(const KeyRecord record, co_await key_record(context, key));
   GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, key));
-  GODWIT_CO_TRY(const auto version, co_await match(context, key, object ? &*object : nullptr));
+  const ObjectInfo* const found = object ? &*object : nullptr;
+  GODWIT_CO_TRY(const auto version, co_await match(context, key, found));
   // Another program may have deleted or replaced the object since it was found damaged.
   if (!object || (record.expected && !version)) {
     GODWIT_CO_CHECK(co_await reconcile(context, held));

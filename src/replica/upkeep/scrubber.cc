@@ -243,8 +243,8 @@ Task<Integrity> Scrubber::read(const Context& context, Peer& holder,
     verify_whole(core_.world, *got, std::move(verification));
     transfer::BlockChecksums finer;
     transfer::BlockHashingBody hashing(*got->body, finer);
-    delivered = co_await discard_body(context, refines ? hashing : *got->body, size,
-                                      pace == Pace::limited, begun);
+    Body& source = refines ? hashing : *got->body;
+    delivered = co_await discard_body(context, source, size, pace == Pace::limited, begun);
     if (delivered) {
       co_await record_checksums(context, core_, entry.key, version->dot, finer);
       co_return is_known ? Integrity::intact : Integrity::unverified;

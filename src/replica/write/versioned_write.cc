@@ -358,7 +358,8 @@ Task<void> VersionedWrite::tidy(const std::string& deleted) {
   }
   if (newest) newest_older_time_ = newest->written();
   if (current_ ? is_written_as_null(*current_) : newest && newest->is_null) {
-    GODWIT_CO_CHECK(co_await remove_nulls_below(current_ ? version_id(*current_) : newest->id));
+    const auto kept = current_ ? version_id(*current_) : newest->id;
+    GODWIT_CO_CHECK(co_await remove_nulls_below(kept));
   }
   if (deleted.empty() || !policy_.has_lock) co_return Result<void>();
   const Label version{.id = deleted};

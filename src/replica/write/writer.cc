@@ -385,8 +385,8 @@ Task<Held> Writer::prepare(const Context& context, const ClientWrite& request) {
   if (!object) {
     GODWIT_CO_TRY(object, co_await head_if_exists(context, core_.store, key));
   }
-  GODWIT_CO_TRY(auto version,
-                co_await reconciler_.match(context, key, object ? &*object : nullptr));
+  const ObjectInfo* const present = object ? &*object : nullptr;
+  GODWIT_CO_TRY(auto version, co_await reconciler_.match(context, key, present));
   // A late write may have arrived since the key was reconciled.
   if (!version && core_.exposed.contains(key)) co_return core_.in_doubt_error(key);
   if (!object) version.reset();

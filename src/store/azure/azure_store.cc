@@ -144,8 +144,8 @@ class AzureStore final : public Store {
     call.upload = hashed.upload();
     const MonoTime began = context.world().mono_now();
     Result<http::Response> response = co_await client_.send(context, call);
-    const std::string sent =
-        co_await hashed.md5_or(has_md5 ? options.content_etag : to_hex(md5({})));
+    const std::string fallback = has_md5 ? options.content_etag : to_hex(md5({}));
+    const std::string sent = co_await hashed.md5_or(fallback);
     if (!response && options.condition == Condition::none) co_return fail(response.error());
     // A conditional put cannot be retried, because its own object would fail the condition.
     if (!response) {

@@ -82,8 +82,13 @@ Task<PutResult> PutBatches::put(const Context& context, SmallPut put) {
   Waiter waiter{std::make_shared<const SmallPut>(std::move(put))};
   waiter.runs_alone = tree_->options().fsync != Fsync::always || world_.mono_now() < paused_until_;
   if (!waiter.runs_alone) waiting_.push_back(&waiter);
-  while (!waiter.result && !waiter.runs_alone)
-    co_await (is_running_ ? ended_.wait() : run_batch(context));
+  while (!waiter.result && !waiter.runs_alone) {
+    if (is_running_) {
+      co_await ended_.wait();
+    } else {
+      co_await run_batch(context);
+    }
+  }
   if (waiter.result) co_return *std::move(waiter.result);
   auto work = [tree = tree_, own = waiter.put] { return write_small(*tree, *own); };
   co_return co_await threads_.run(context, change_of(waiter.put->key), std::move(work));

@@ -37,7 +37,8 @@ asio::awaitable<void> ProbeObject::clean_up() {
   for (const std::string& version : versions_) {
     Call call = call_of("DELETE");
     if (!version.empty()) call.query = "versionId=" + encode_query_value(version);
-    if (co_await client_.send_as_is(context_, call) || version.empty()) continue;
+    if (co_await client_.send_as_is(context_, call)) continue;
+    if (version.empty()) continue;
     call.query.clear();  // the version is locked, so hide it
     std::ignore = co_await client_.send_as_is(context_, call);
   }

@@ -61,10 +61,15 @@ asio::awaitable<void> Amnesia::strike() {
   const char* const role = victim_ == cluster_.primary() ? "the primary" : "a target";
   if (is_machine || !plan_.has(Ingredient::while_running)) {
     story_.add(fmt::format("{} of {}", is_graceful ? "stop" : "kill", node.name));
-    co_await (is_graceful ? cluster_.stop(node) : cluster_.kill(node, Crash::process));
+    if (is_graceful) {
+      co_await cluster_.stop(node);
+    } else {
+      co_await cluster_.kill(node, Crash::process);
+    }
   }
   const bool deletes = plan_.has(Ingredient::folder_deleted);
-  const bool has_changed = co_await (deletes ? delete_own_folder() : write_store(snapshot_->store));
+  auto change = deletes ? delete_own_folder() : write_store(snapshot_->store);
+  const bool has_changed = co_await std::move(change);
   if (is_machine) {
     sim::write_image(sim::disk_of(node), sim::data_dir_of(node), snapshot_->data_dir);
     node.engine = snapshot_->catalogs;

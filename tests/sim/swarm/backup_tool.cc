@@ -33,7 +33,9 @@ asio::awaitable<void> BackupTool::back_up() {
   if (!co_await send(Verb::put, pack_of(number), data)) co_return;
   if (!co_await send(Verb::put, index_of(number), fmt::format("names{}", number))) co_return;
   const std::string pruned = std::exchange(live_pack_, pack_of(number));
-  if (!pruned.empty() && co_await send(Verb::remove, pruned)) world_.mark("a backup is pruned");
+  if (!pruned.empty()) {
+    if (co_await send(Verb::remove, pruned)) world_.mark("a backup is pruned");
+  }
 }
 
 asio::awaitable<void> BackupTool::read_latest() {

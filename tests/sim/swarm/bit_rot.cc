@@ -108,7 +108,8 @@ asio::awaitable<void> BitRot::run() {
     if (objects.empty()) continue;
     std::ranges::stable_sort(objects, std::greater(), &ListEntry::modified);
     const ListEntry& object = objects[dice.below(std::min(objects.size(), kRecentObjects))];
-    if (flips_.contains(object.key) || !co_await has_good_copy(object)) continue;
+    if (flips_.contains(object.key)) continue;
+    if (!co_await has_good_copy(object)) continue;
     flips_[object.key] = dice.below(object.size);
     if (story_.tells_everything() || !has_struck(victim_))
       story_.add(fmt::format("a bit of {:.60} flips at {}", object.key, victim_));

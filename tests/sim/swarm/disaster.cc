@@ -96,7 +96,8 @@ asio::awaitable<Outage> Disaster::measure_outage(const Loss& loss, Duration star
     if (!awaits_write && outage.of_reads) break;
     if (awaits_write) probes.spawn(probe(probe_of(Verb::put, number), start, outage.of_writes));
     if (may_read) probes.spawn(probe(probe_of(Verb::get, 0), start, outage.of_reads));
-    co_await sleep(now() < limit ? loss.max_outage() / 16 : 5s);
+    const Duration pause = now() < limit ? loss.max_outage() / 16 : 5s;
+    co_await sleep(pause);
   }
   co_await probes.join();
   co_return outage;
@@ -117,7 +118,8 @@ asio::awaitable<bool> Disaster::write_until(Duration end) {
   do {
     const Response response = co_await client_.send(any_running_node(), probe_of(Verb::put, 0));
     have_all_succeeded &= response.status == Status::ok;
-    co_await sleep(end - now() > 15s ? 10s : std::max<Duration>(end - now(), 0s));
+    const Duration pause = end - now() > 15s ? 10s : std::max<Duration>(end - now(), 0s);
+    co_await sleep(pause);
   } while (now() < end);
   co_return have_all_succeeded;
 }

@@ -293,7 +293,8 @@ class Fleet::Process {
     OwnedShard& shard = shards_.try_emplace(index, fleet_, machine_, hosting).first->second;
     const Result<void> opened = co_await shard.open(tunnels_);
     if (!opened) fleet_.story_.add("the shard does not open: " + opened.error().to_string());
-    while (opened && co_await world_.sleep_until(world_.mono_now() + 1h, stop)) {
+    while (opened) {
+      if (!co_await world_.sleep_until(world_.mono_now() + 1h, stop)) break;
     }
     co_await shard.close();
     shards_.erase(index);

@@ -1,5 +1,5 @@
 # An external project that uses only the installed godwit. ../../test_packaging.py builds it.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(outside LANGUAGES CXX)
 find_package(godwit 0.1 REQUIRED)
 add_executable(outside ${EXAMPLE})

@@ -1,5 +1,3 @@
-#pragma once
-
 // Precompiled header for all targets: includes that most files need and that are slow to parse.
 #include <fmt/format.h>
 
