@@ -49,6 +49,8 @@ daemon_tests=("${daemon_tests[@]/#/tests/e2e/test_}")
 # build, and the unit tests would nearly double its time, so most of them run only at night.
 asan_tests='^(simulation_.*|scripted_test_.*|local_reads_test|.*_fuzz)$'
 asan_programs=(godwit godwit_sim godwit_swarm simulation_test scripted_test local_reads_test fuzz_targets)
+# Some tests preload a library, which then precedes the sanitizer's runtime.
+asan_environment=(UBSAN_OPTIONS=print_stacktrace=1 ASAN_OPTIONS=verify_asan_link_order=0)
 tsan_tests='^(world|kv|kv_full_disk|http)_test$'
 tsan_programs=(godwit world_test kv_test http_test)
 
@@ -146,7 +148,7 @@ stage_chaos() { step build build light python_test_programs && run_python_tests;
 
 stage_sanitizers() {
   step build build asan "${asan_programs[@]}" || return
-  export UBSAN_OPTIONS=print_stacktrace=1
+  export "${asan_environment[@]}"
   run_ctest asan --label-exclude long --tests-regex "$asan_tests"
   pytest_command asan
   step pytest "${pytest[@]}" --no-servers "${daemon_tests[@]}"
@@ -154,7 +156,7 @@ stage_sanitizers() {
 
 stage_sanitizers_long() {
   step build build asan || return
-  export UBSAN_OPTIONS=print_stacktrace=1
+  export "${asan_environment[@]}"
   run_ctest asan --label-exclude long --exclude-regex "$asan_tests"
   pytest_command asan
   step pytest "${pytest[@]}" --no-servers tests
