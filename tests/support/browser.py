@@ -188,7 +188,9 @@ class Page:
         self.find(f"input[name={name}]").send_keys(text)
 
     def select(self, value):
-        self.find(f"option[value='{value}']").click()
+        # Preact omits the attribute `value` if the option's text is the same.
+        path = f"//option[@value='{value}' or (not(@value) and .='{value}')]"
+        eventually(lambda: self.browser.find_elements("xpath", path))[0].click()
 
     def press(self, *keys):
         from selenium.webdriver import ActionChains

@@ -38,6 +38,7 @@ class OidcProvider:
         for name, key in self.keys.items():
             kind = jwt.algorithms.ECAlgorithm if name == "ec" else jwt.algorithms.RSAAlgorithm
             keys.append({**json.loads(kind.to_jwk(key)), "kid": name, "use": "sig"})
+            keys[-1].pop("key_ops", None)  # The provider rejects PyJWT's value.
         self.process = subprocess.Popen([
             "node", pathlib.Path(__file__).with_name("oidc_provider.mjs"), PACKAGE,
             json.dumps({"port": self.port, "keys": keys, "clients": clients})])
