@@ -143,7 +143,7 @@ class BlobListing final : public Listing {
         if (options_.left_out && !key.empty()) options_.left_out(key, "a blob with an odd name");
       } else if (entry.key > last_name_) {
         valid.push_back(std::move(entry));
-      } else if (!entry.is_prefix || entry.key != last_name_) {  // a prefix may span pages
+      } else if (entry.key != last_name_) {  // A prefix or a rewritten blob can be on two pages.
         co_return bad_page("is out of order");
       }
     }
