@@ -116,7 +116,8 @@ def start_with_two_disks(make_daemon, minio, mode):
     return sites
 
 
-def test_a_second_disk_is_no_automatic_successor_in_async_mode(on_the_log, make_daemon, minio):
+def test_a_second_disk_is_no_automatic_successor_in_async_mode(on_the_log, make_daemon, minio, set_test_hook):
+    set_test_hook("GODWIT_TEST_LOSS_PAUSE", "0s")
     home, office = start_with_two_disks(make_daemon, minio, "async")
     eventually(lambda: {each["name"]: each["standing"] for each in home.status(MAIN)["targets"]}["office"] == "in_sync")
     (home.home / "home/objects").rename(home.home / "home/lost")
