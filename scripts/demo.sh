@@ -6,7 +6,7 @@ if [ -z "${GODWIT:-}" ]; then
   # shellcheck source=scripts/steps.sh
   . scripts/steps.sh
   build() { cmake --preset light -DGODWIT_TESTS=OFF && cmake --build build/light --parallel "$(nproc)" --target godwit; }
-  run_step "Building godwit (5 to 10 minutes the first time)" build/demo-build.log build
+  run_step "Building godwit (several minutes the first time)" build/demo-build.log build
 elif [ ! -f "$godwit" ] || [ ! -x "$godwit" ]; then
   echo "demo: GODWIT must be the path of a godwit binary, but '$GODWIT' is not an executable file" >&2
   exit 2
