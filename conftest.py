@@ -10,7 +10,7 @@ from support import postgres
 from support.ceph import Ceph
 from support.daemon import Cli, Daemon, crash_report_in
 from support.etcd import Etcd, EtcdUnavailable
-from support.hooks import require_hook
+from support.hooks import AMPLE_SPACE, require_hook
 from support.minio import Minio
 from support.ports import release_ports
 from support.tools import find_tool
@@ -63,8 +63,7 @@ def pytest_addoption(parser):
 
 
 def pytest_configure(config):
-    # A nearly full disk on the test machine must not appear in any daemon's status.
-    os.environ["GODWIT_TEST_AMPLE_SPACE"] = "64MiB"
+    os.environ.update(AMPLE_SPACE)
     for name, meaning in MARKERS.items():
         config.addinivalue_line("markers", f"{name}: {meaning}")
     config.addinivalue_line("markers", "quick: belongs to the sample of tests/e2e that --quick runs")
@@ -177,12 +176,6 @@ def set_test_hook(build, monkeypatch):
         monkeypatch.setenv(variable, value)
 
     return set_variable
-
-
-@pytest.fixture
-def on_the_log(set_test_hook):
-    """Runs the groups that open later on the log, whichever core the other tests use."""
-    set_test_hook("GODWIT_TEST_CORE", "log")
 
 
 @pytest.fixture

@@ -126,8 +126,8 @@ class S3Case:
         """Deletes godwit's own objects (.godwit/) in each region, so the next group starts fresh.
         """
         for client, bucket in zip(self.clients, buckets):
-            found = client.list_objects_v2(Bucket=bucket, Prefix=".godwit/")
-            for each in found.get("Contents", []):
+            pages = client.get_paginator("list_objects_v2").paginate(Bucket=bucket, Prefix=".godwit/")
+            for each in pages.build_full_result().get("Contents", []):
                 client.delete_object(Bucket=bucket, Key=each["Key"])
 
     def run(self, name, count, size, rclone_flags):

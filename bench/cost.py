@@ -114,7 +114,7 @@ class Lab(contextlib.ExitStack):
     def stored_bytes(self, store):
         """Returns the size of all native versions in `store`, once the parts have been deleted."""
         eventually(lambda: not self.minio.list_objects_v2(
-            Bucket=store, Prefix=".godwit/parts/")["KeyCount"])
+            Bucket=store, Prefix=".godwit/bodies/")["KeyCount"])
         versions = self.minio.list_object_versions(Bucket=store)["Versions"]
         return sum(version["Size"] for version in versions)
 

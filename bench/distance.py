@@ -358,11 +358,11 @@ def expiry(lab):
     node.s3.create_bucket(Bucket="plain")
     for _ in range(2):
         lab.fill(node.s3_port, paths_in("plain", count), size=16)
+    eventually(lambda: lab.count_stored(".godwit/bodies/") == count, timeout=TIMEOUT)
     node.stop()
-    assert lab.count_stored(".godwit/versions/") == count
     time.sleep(1)
     lab.start_single(stores, 'keep_versions = "1s"\n', node)
-    yield deletion_rate(lab, f"Expiry of {count:,} older versions", ".godwit/versions/", count)
+    yield deletion_rate(lab, f"Expiry of {count:,} older versions", ".godwit/bodies/", count)
 
 
 def tombstones(lab):

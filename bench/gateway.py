@@ -287,7 +287,8 @@ def measure(contender, load):
         cpu = before.seconds_since()
         asked = [line for line in log if " beast: " in line and f" /{contender.rgw_bucket}" in line]
     # Health checks access .godwit/ on a timer, regardless of load. Count those requests separately.
-    probes = sum("/.godwit/" in line for line in asked)
+    written = ("/.godwit/log/", "/.godwit/bodies/")
+    probes = sum("/.godwit/" in line and not any(each in line for each in written) for line in asked)
     return Turn(*map(float, figures), cpu, len(asked) - probes, probes)
 
 

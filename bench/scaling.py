@@ -176,10 +176,13 @@ def fill_catalog(database, numbers):
     """Copies the row of plain/seed to one key per number. The daemon must be stopped."""
     name, step = f"godwit_catalog_{database.sql('select id from godwit_catalogs')}", 1_000_000
     for first in numbers[::step]:
-        database.sql(f"""
-            insert into {name} select ('rplain/' || lpad(n::text, 9, '0'))::bytea,
-                                      (select value from {name} where key = 'rplain/seed')
-            from generate_series({first}, {min(first + step, numbers.stop) - 1}) n""")
+        # See src/replica/catalog.h. The bytes after the value replace StoredRow.row.key with 15 bytes.
+        database.sql(rf"""
+            insert into {name} select '\x7201'::bytea || new_key || '\x00'::bytea,
+                                      value || '\x1211120f'::bytea || new_key
+            from {name}, generate_series({first}, {min(first + step, numbers.stop) - 1}) n,
+                 convert_to('plain/' || lpad(n::text, 9, '0'), 'UTF8') new_key
+            where key = '\x7201'::bytea || 'plain/seed'::bytea || '\x00'::bytea""")
     database.sql(f"vacuum analyze {name}")
     database.sql("checkpoint")
 

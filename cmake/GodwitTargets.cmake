@@ -6,8 +6,8 @@ set(GODWIT_LIBRARY_LAYERS
   base json world pq kv kv_postgres http codec
   store store_layers store_memory store_escaping store_file store_rocksdb
   store_s3 store_azure store_postgres store_schemes
-  store_coding clock crdt catalog coordination transfer
-  replica_format log log_primary replica group log_group log_nodes log_mesh primary objects repair peers identity gateway
+  store_coding clock crdt coordination transfer
+  replica_format replica group primary primary_serving primary_nodes mesh objects peers identity gateway
   node library)
 set(GODWIT_LAYERS ${GODWIT_LIBRARY_LAYERS}
   config_common daemon_common cli_common config daemon cli
@@ -18,12 +18,12 @@ set(GODWIT_INCLUDE_DIRECTORIES ${CMAKE_SOURCE_DIR}/include ${CMAKE_SOURCE_DIR}/s
 # The tests that start no thread. `scripts/test races` builds the target threaded_tests, and runs
 # every test that lacks the label no_tsan (tests/README.md).
 set(GODWIT_SINGLE_THREADED_TESTS
-  base_test store_layers_test store_escaping_test clock_test crdt_test log_test log_primary_test
-  catalog_test coordination_test group_test primary_test repair_test peers_test objects_test gateway_test
+  base_test store_layers_test store_escaping_test clock_test crdt_test replica_test
+  coordination_test group_test primary_test objects_test gateway_test
   kv_postgres_test postgres_test config_test pg_config_test)
 # The programs that take long to compile, or to run without optimisation. The stage `extended` runs
 # them, and also the tests of each folder that has the label `extended`.
-set(GODWIT_EXTENDED_TESTS store_coding_test group_test primary_test repair_test daemon_test)
+set(GODWIT_EXTENDED_TESTS store_coding_test daemon_test)
 if(GODWIT_TESTS)
   add_custom_target(threaded_tests)
   add_custom_target(quick_programs)

@@ -1,5 +1,15 @@
 # Shared by scripts/demo and scripts/demo-primaries, which source this file from the project's root.
 # Builds godwit unless GODWIT names a binary, and enters a temporary folder that is removed on exit.
+
+# The demos wait for a clean status, and godwit reports a disk with less than 5 % of free space.
+if [ -z "${GODWIT_TEST_AMPLE_SPACE:-}" ]; then
+  read -r size free < <(df --output=size,avail "${TMPDIR:-/tmp}" | tail -1)
+  if ((free * 20 < size)); then
+    echo "demo: the disk of ${TMPDIR:-/tmp} is over 95 % full; free some space, or set TMPDIR" >&2
+    exit 2
+  fi
+fi
+
 godwit=$(realpath -m "${GODWIT:-build/light/godwit}")
 if [ -z "${GODWIT:-}" ]; then
   scripts/setup --build

@@ -8,7 +8,7 @@ sanitizer_stages=(sanitizers races)
 rotating_stages=(tools ceph patroni browser chaos shards simulation sanitizers_long races_long optimised containers)
 ci_seconds=$((75 * 60))
 # CI never runs these stages: they draw random inputs, have a time limit, or need the whole machine.
-other_stages=(fresh_seeds debian13 release fuzz disasters hostile programs starvation power_cuts log_cases tidy debian12)
+other_stages=(fresh_seeds debian13 release fuzz disasters hostile programs starvation power_cuts hard_cases tidy debian12)
 
 # A rotating stage runs directly after the sanitizers if these paths have changed since its last pass.
 declare -A paths_of_stage=(
@@ -47,8 +47,8 @@ daemon_tests=("${daemon_tests[@]/#/tests/e2e/test_}")
 
 # The C++ tests that CI runs under the sanitizers, and their programs. Each sanitizer needs its own
 # build, and the unit tests would nearly double its time, so most of them run only at night.
-asan_tests='^(simulation_.*|scripted_test_.*|local_reads_test|.*_fuzz)$'
-asan_programs=(godwit godwit_sim godwit_swarm simulation_test scripted_test local_reads_test fuzz_targets)
+asan_tests='^(simulation_.*|scripted_test_.*|.*_fuzz)$'
+asan_programs=(godwit godwit_sim godwit_swarm simulation_test scripted_test fuzz_targets)
 # Some tests preload a library, which then precedes the sanitizer's runtime.
 asan_environment=(UBSAN_OPTIONS=print_stacktrace=1 ASAN_OPTIONS=verify_asan_link_order=0)
 tsan_tests='^(world|kv|kv_full_disk|http)_test$'
@@ -123,16 +123,12 @@ stage_extended() {
 stage_swarm() {
   step build build light godwit_swarm || return
   campaign+=(--program build/light/tests/sim/swarm/godwit_swarm)
-  step run "${campaign[@]}" --seeds 1 400
-  step lost_disks "${campaign[@]}" --with lost_disks --seeds 1 50
-  step owners "${campaign[@]}" --with owners --seeds 1 4
-  step one_store "${campaign[@]}" --with one_store --seeds 1 100
-  step local_targets "${campaign[@]}" --with local_targets --seeds 1 100
-  step log_nodes "${campaign[@]}" --with log_nodes --seeds 1 100
-  step log_mesh "${campaign[@]}" --with log_mesh --seeds 1 50
-  step log_jobs "${campaign[@]}" --with local_targets,lost_disks --seeds 1 200
-  step log_writers "${campaign[@]}" --with local_targets,second_writer --seeds 1 50
-  step log_restores "${campaign[@]}" --with local_targets,store_restored --seeds 1 20
+  step run "${campaign[@]}" --seeds 1 250
+  step lost_disks "${campaign[@]}" --with lost_disks --seeds 1 100
+  step second_writer "${campaign[@]}" --with second_writer --seeds 1 50
+  step store_restored "${campaign[@]}" --with store_restored --seeds 1 6
+  step machine_restored "${campaign[@]}" --with machine_restored --seeds 1 6
+  step owners "${campaign[@]}" --with owners --seeds 1 8
 }
 
 stage_e2e() {
@@ -219,18 +215,17 @@ stage_starvation() {
 stage_power_cuts() {
   step build build light godwit || return
   workers=1 pytest_command light # each test keeps a daemon and four clients busy
-  step pytest env GODWIT_TEST_CORE=log "${pytest[@]}" --timeout 1800 tests/e2e/power_cuts.py
+  step pytest "${pytest[@]}" --timeout 1800 tests/e2e/power_cuts.py
 }
 
-stage_log_cases() {
+stage_hard_cases() {
   step build build light godwit godwit_python || return
   workers=$cores pytest_command light # most tests keep two daemons and their link busy
-  step pytest env GODWIT_TEST_CORE=log "${pytest[@]}" tests/e2e/log_cases.py
+  step pytest "${pytest[@]}" tests/e2e/hard_cases.py
 }
 
 stage_simulation() {
-  step build build light godwit_sim catalog_trace library_test log_model_test \
-    succession_model_test || return
+  step build build light godwit_sim library_test log_model_test succession_model_test || return
   run_ctest light --label-regex long
 }
 

@@ -11,7 +11,7 @@ add_dependencies(python_test_programs godwit godwit-pg godwit_python godwit_pyth
 
 # Each stage of scripts/test builds one of these targets. godwit_add_test adds to the first two.
 add_dependencies(quick_programs python_test_programs conformance_test rocksdb_kill)
-add_dependencies(extended_programs godwit_sim catalog_trace)
+add_dependencies(extended_programs godwit_sim)
 add_custom_target(e2e_programs)
 add_dependencies(e2e_programs python_test_programs conformance_test coordinators_test
                  postgres_database_test regions_test example_read_your_writes)

@@ -43,13 +43,12 @@ async function move(group, kind) {
   inform(`${report.to} is the primary now`, html`<${Risk} report=${report} differing=${differing}/>`);
 }
 
-function Risk({report: {to, sync, lacking, backfilled, exact, torn, last_cut: cut, at_risk: writes,
+function Risk({report: {to, sync, lacking, exact, recovery_point: point, at_risk: writes,
                         write_pause_ms: pause}, differing}) {
   if (sync) return html`<${Notice}>${to} is ${sync.text}, and lacks at least ${plural(lacking, 'object')}.<//>`;
   return html`
-    ${torn && html`<${Notice}>${to} is torn: it applied deletes ahead of earlier writes.<//>`}
-    ${cut && html`<p>Recovery point: ${clock(cut)}, the last complete cut.</p>`}
-    ${lacking > 0 && html`<p>${to} lacks ${plural(lacking, 'key')}; other targets can supply ${backfilled}.</p>`}
+    ${point && html`<p>Recovery point: ${clock(point)}.</p>`}
+    ${lacking > 0 && html`<p>${to} lacks ${plural(lacking, 'write')}.</p>`}
     ${differing > 0 && html`
       <${Notice}>At risk: ${plural(differing, 'object')} that differed at ${to} in the last comparison.<//>`}
     ${writes.length > 0 && html`
@@ -61,5 +60,5 @@ function Risk({report: {to, sync, lacking, backfilled, exact, torn, last_cut: cu
       </ul>`}
     ${pause && html`<p>The existing buckets refuse writes for up to ${plural(Math.ceil(pause / 1000), 'second')}.</p>`}
     ${!exact && html`<${Notice} tone="warn">The exact number of writes at risk is unknown.<//>`}
-    ${exact && !torn && differing + writes.length === 0 && html`<${Notice} tone="good">Nothing is at risk.<//>`}`;
+    ${exact && differing + writes.length === 0 && html`<${Notice} tone="good">Nothing is at risk.<//>`}`;
 }

@@ -95,7 +95,7 @@ function Target({group, target}) {
     <${Button} kind="small" label="${capitalize(verb)} ${target.name}" action=${toggle}>${capitalize(verb)}<//>`;
   // The list of problems has the full error.
   const note = target.health === 'unhealthy' ? 'writes are queued until this store is back' : target.note;
-  const standing = target.leaving ? 'leaving' : target.torn ? 'torn' : target.standing;
+  const standing = target.leaving ? 'leaving' : target.standing;
   const label = target.state === 'active' ? standing : target.state;
   const badges = label !== 'in_sync' &&
       html`<${Badge} tone=${label === 'failed' ? 'bad' : 'warn'}>${label}<//>`;
@@ -106,7 +106,7 @@ function Target({group, target}) {
       <${Facts} layout="inline" rows=${[
         ['Lag', duration(target.lag_ms)],
         ['Queue', target.tasks === null ? 'unknown' : count(target.tasks)],
-        target.last_cut && ['Recovery point', clock(target.last_cut)],
+        target.recovery_point && ['Recovery point', clock(target.recovery_point)],
         target.round_trip_ms > 0 && target.health !== 'unhealthy' && ['Round trip', duration(target.round_trip_ms)],
         target.reads_locally && ['Reads', 'local'],
         target.dead_letters > 0 && ['Dead letters', count(target.dead_letters)],

@@ -155,7 +155,6 @@ function describe(item) {
     item.size > 0 && bytes(item.size),
     Date.parse(item.written) > 0 && `written ${clock(item.written)}`,
     item.tries > 0 && plural(item.tries, 'attempt'),
-    item.next_try && `next attempt at ${clock(item.next_try)}`,
   ];
   return html`
     <p><${Badge} tone=${item.kind === 'conflict' ? 'warn' : 'bad'}>${words(item.kind)}<//>${' '}

@@ -21,7 +21,7 @@ namespace godwit {
 /// A replicated object store: either a primary with targets that receive all its writes, or several
 /// stores that all accept writes (see Topology).
 ///
-/// A write is recorded in the catalog (a store's local index) before it is acknowledged, so it
+/// A write is recorded in a log in the store that accepts it before it is acknowledged, so it
 /// reaches every store even after a crash (docs/concepts/how-it-works.md). A read sees all writes
 /// acknowledged before it, unless `ReadOptions::from` or `ReplicationConfig::read_only` is set.
 ///
@@ -95,7 +95,6 @@ class ReplicatedStore {
   /// primary; at least 10 minutes for a server-side copy). Attempts that keep failing are no
   /// progress. Calls in flight are cancelled once no target is awaited and none has made progress
   /// for 10 s. A target that only throttles is awaited. `limit` and `stop` end the wait early.
-  /// A store that was opened with an empty data_dir then dumps its catalogs to the working stores.
   /// Errors: precondition_failed if already closed; a catalog error, after which the next open may
   /// repeat some work. The store is closed in either case.
   [[nodiscard]] Result<CloseReport> close(std::optional<Duration> limit = {},

@@ -61,7 +61,6 @@ struct ReviewItem {
   WallTime written{};       ///< when the affected version was written
   WallTime since{};         ///< when the item was added to the list
   std::uint32_t tries = 0;  ///< dead letters: the failed attempts
-  std::optional<WallTime> next_try = {};  ///< time of the next automatic retry, if any
   /// Set-aside writes: "put", "delete", or "other" for a change that can only be dropped.
   std::string operation = {};
   bool is_superseded = false;  ///< set-aside writes: the key has changed, so `restore` would fail

@@ -111,14 +111,9 @@ struct TargetStatus {
   /// would lose. Absent without a primary, during the initial sync, and if a node's state is
   /// unknown.
   std::optional<std::uint64_t> writes_at_risk;
-  /// The recovery point: the primary's time of the newest change in the target's last complete cut.
-  /// Absent before the first cut, and while the target receives each write on its own, as an
-  /// in-sync target of a `sync` or `semi_sync` group does. See docs/internals/cuts.md.
-  std::optional<WallTime> last_cut = {};
-  /// True if the store was full and has applied deletes early, so that it holds a state that the
-  /// primary never had. Such a store is not promoted automatically.
-  bool is_torn = false;
-  std::uint32_t voided_cuts = 0;  ///< cuts that were abandoned since the last complete cut
+  /// The primary's time of the last write in the state on which a failover to this target would
+  /// land. Absent before the first write, and for an in-sync target that commits wait for.
+  std::optional<WallTime> recovery_point = {};
   /// With a primary and several nodes, the smoothed round trip between the target's node and the
   /// primary's node. Otherwise from this node to the store's node, or to a local store. 0: unknown.
   Duration round_trip{};

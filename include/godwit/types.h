@@ -171,11 +171,11 @@ struct FailoverConfig {
 /// How to treat external changes: writes and deletes that other programs make directly at a
 /// primary. An external write is always replicated to the other stores once it is detected.
 struct Detection {
-  /// True if other programs are expected to write to the primary. An object that they delete stays
-  /// deleted at the primary and is kept at the targets. If false, or in a multi-primary group, the
+  /// True if other programs are expected to write to the primary. Their deletes then apply to the
+  /// group, and the targets retain the deleted version. If false, or in a multi-primary group, the
   /// object is restored.
   bool others_write = false;
-  /// Applies external deletes to all stores, instead of keeping or restoring the object.
+  /// Applies external deletes to all stores, even where the object would otherwise be restored.
   bool propagate_deletes = false;
   /// Rate limit for propagated deletes: this many in a burst, and this many more per hour. Further
   /// deletes await review (ReviewKind::removal), so that emptying one store by mistake does not
@@ -258,7 +258,7 @@ struct MoveOptions {
 };
 
 /// A write that was or may have been acknowledged, but that a failover leaves out: no target holds
-/// the write, or it is newer than the last complete cut.
+/// the write, or it is newer than the successor's recovery point.
 struct WriteAtRisk {
   std::string key;
   Version version;
@@ -285,22 +285,18 @@ struct MoveReport {
   std::uint32_t epoch = 0;
   MoveKind kind = MoveKind::switchover;
   bool automatic = false;
-  std::uint64_t lacking = 0;     ///< keys that the new primary lacked at the start
-  std::uint64_t backfilled = 0;  ///< how many of those keys other targets supply
-  /// The writes that no target could supply. If the former primary returns, they are set aside
-  /// for review; see `diverged_writes`.
+  std::uint64_t lacking = 0;  ///< writes that the new primary lacked at the start
+  /// Those writes. If the former primary returns, they are set aside for review; see
+  /// `diverged_writes`.
   std::vector<WriteAtRisk> at_risk;
-  /// False if `at_risk` is inaccurate: either there was no time to query the other targets, so the
-  /// list may include writes that they hold, or the keys were lost with the primary's node, so the
-  /// list is empty. Also false if `to` is syncing.
+  /// False if `at_risk` may omit writes, as when they were lost with the primary's node, or when
+  /// `to` is syncing.
   bool exact = true;
   /// Present if `to` has no complete copy. `lacking` then counts its missing objects too, but
   /// `at_risk` may omit them. They are unavailable until a store that holds them is reachable.
   std::optional<SyncProgress> sync = {};
-  /// The cut on which a failover lands: that of `to`, or a newer one that another target supplies.
-  /// See TargetStatus::last_cut. Absent for a switchover.
-  std::optional<WallTime> last_cut = {};
-  bool is_torn = false;  ///< a failover promotes a torn store; see TargetStatus::is_torn
+  /// The TargetStatus::recovery_point of `to`. Absent for a switchover.
+  std::optional<WallTime> recovery_point = {};
   /// The longest time for which writes are refused afterwards. See FailoverConfig::write_pause.
   Duration write_pause{};
 };

@@ -66,7 +66,6 @@ class ReviewItem(TypedDict):
     written: float
     since: float
     tries: int
-    next_try: float | None
     operation: str
     is_superseded: bool
 

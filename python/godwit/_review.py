@@ -42,7 +42,6 @@ class ReviewItem:
     written: datetime
     since: datetime  # when the item entered the list
     tries: int  # failed copy attempts so far, for DEAD_LETTER
-    next_try: datetime | None  # the next automatic retry, if any
     operation: str = ""  # for SET_ASIDE: "put", "delete" or "other"
     is_superseded: bool = False  # for SET_ASIDE: the key has changed, so "restore" would fail
 
@@ -79,7 +78,6 @@ def _item_of(item: _native.ReviewItem) -> ReviewItem:
         written=moment_of(item["written"]),
         since=moment_of(item["since"]),
         tries=item["tries"],
-        next_try=None if item["next_try"] is None else moment_of(item["next_try"]),
         operation=item["operation"],
         is_superseded=item["is_superseded"],
     )

@@ -201,7 +201,6 @@ py::dict to_dict(const ReviewPage& page) {
     dict["written"] = to_seconds(item.written);
     dict["since"] = to_seconds(item.since);
     dict["tries"] = item.tries;
-    dict["next_try"] = item.next_try.transform(to_seconds);
     dict["operation"] = item.operation;
     dict["is_superseded"] = item.is_superseded;
     items.append(std::move(dict));
@@ -239,11 +238,9 @@ py::dict to_dict(const MoveReport& report) {
   dict["to"] = report.to;
   dict["epoch"] = report.epoch;
   dict["lacking"] = report.lacking;
-  dict["backfilled"] = report.backfilled;
   dict["at_risk"] = std::move(at_risk);
   dict["exact"] = report.exact;
-  dict["last_cut"] = report.last_cut.transform(to_seconds);
-  dict["torn"] = report.is_torn;
+  dict["recovery_point"] = report.recovery_point.transform(to_seconds);
   return dict;
 }
 

@@ -16,7 +16,6 @@ from godwit.backup import ReplicationManager, S3Client
 from godwit.stores import get_store
 from godwit.stores.replication import ReplicaHealth, ReplicaTarget
 from helpers import FOREVER, logged, run_python
-from support.cores import IS_ON_LOG
 from support.fake_s3 import CREDENTIALS, FakeS3, drop_request, refuse
 from support.wait import eventually
 
@@ -87,8 +86,8 @@ def test_backup_job_reports_an_outage_and_a_later_job_copies_the_backlog(home, s
     job = run_backup_job(home, s3, "run(manager.stop())")
     assert job.returncode == 1 and "'nyc3' lacks 1 write" in job.stderr, job.stderr
     job = run_backup_job(home, s3, "")
-    # The log counts the earlier jobs' writes only once it has reached the target.
-    assert f"'nyc3' lacks {1 if IS_ON_LOG else 2} write" in job.stderr and "AccessDenied" in job.stderr
+    # A job counts the earlier jobs' writes only once it has reached the target.
+    assert "'nyc3' lacks 1 write" in job.stderr and "AccessDenied" in job.stderr
     s3.rules.clear()
     run_backup_job(home, s3, "")
     assert len(ids_in(s3)) == 3
@@ -240,7 +239,7 @@ def test_a_job_succeeds_after_another_was_killed_during_its_copy(home, s3, clean
 
 
 @pytest.mark.parametrize("writer", ["owner", "client"])
-def test_only_its_writer_reports_a_put_that_can_still_arrive(home, s3, start_job, writer):
+def test_a_put_that_can_still_arrive_leaves_no_job_in_doubt(home, s3, start_job, writer):
     jobs = {name: start_job(s3.url(), home / "copy") for name in ("owner", "client")}
     faults = [drop_request]
     s3.rules.append(lambda request: on_copy(True)(request) and faults and faults.pop())
@@ -248,15 +247,12 @@ def test_only_its_writer_reports_a_put_that_can_still_arrive(home, s3, start_job
         job.save(b"1", id="dump" if name == writer else "other")
     for name in ("client", "owner"):
         left = jobs[name].close()
-        # The log repeats an install with the same body, so the late request changes nothing.
-        assert (left.drained, left.in_doubt) == ((False, 1) if name == writer and not IS_ON_LOG else (True, 0))
+        # An install is repeated with the same body, so the late request changes nothing.
+        assert (left.drained, left.in_doubt) == (True, 0)
 
 
-# On the log, a late copy has a condition, and the next job would also repair its effect.
-LATE_COPY = (True, 0) if IS_ON_LOG else (False, 1)
-
-
-def test_a_job_reports_a_late_copy_that_would_replace_its_write(home, s3, cleanup, start_job):
+def test_a_late_copy_of_an_earlier_job_puts_no_write_in_doubt(home, s3, cleanup, start_job):
+    """The late copy has a condition, and the next job would also repair its effect."""
     is_hanging = hang_copies(s3, cleanup)
     first = start_job(home / "primary", s3.url())
     first.save(b"old", id="dump")
@@ -266,11 +262,11 @@ def test_a_job_reports_a_late_copy_that_would_replace_its_write(home, s3, cleanu
     second = start_job(home / "primary", s3.url())
     second.save(b"new", id="dump")
     left = second.close()
-    assert (left.drained, left.in_doubt, left.backlogs) == (*LATE_COPY, {})
+    assert (left.drained, left.in_doubt, left.backlogs) == (True, 0, {})
     assert s3_value(s3, "dump") == b"new"
 
 
-async def test_a_backup_job_reports_a_late_copy_that_would_replace_its_backup(home, s3, cleanup):
+async def test_a_late_copy_of_an_earlier_job_puts_no_backup_in_doubt(home, s3, cleanup):
     async def run_job(body, wait, *timeout):
         primary = S3Client(f"file://{home}", bucket_name="a", region="a")
         manager = ReplicationManager(primary, S3Client(s3.endpoint, "k", "s", "bucket", "b"))
@@ -282,7 +278,7 @@ async def test_a_backup_job_reports_a_late_copy_that_would_replace_its_backup(ho
     await run_job(b"old", hang_copies(s3, cleanup).is_set, 0)
     s3.rules.clear()
     left = await run_job(b"new", lambda: True)
-    assert (left.drained, left.in_doubt) == LATE_COPY
+    assert (left.drained, left.in_doubt) == (True, 0)
 
 
 @pytest.mark.parametrize("later_id", ["dump", "other"])

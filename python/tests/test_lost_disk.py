@@ -10,7 +10,6 @@ from godwit import open as open_group
 from godwit.crdt import GCounter, GSet
 from godwit.multi_primary import MultiMasterDB
 from godwit.quorum import LeaderlessDB
-from support.cores import IS_ON_LOG
 from support.ports import reserve_port
 from support.serving import client_for, serving, wait_until_well
 
@@ -34,8 +33,8 @@ def container(home):
 
 
 def accept_one_copy(store, missing):
-    """On the log, `sync` mode writes without any target only once the targets are paused."""
-    if IS_ON_LOG and store.config.mode == "sync":
+    """`sync` mode writes without any target only once the targets are paused."""
+    if store.config.mode == "sync":
         with pytest.raises(GodwitError, match="needs a target"):
             store.save({"id": "y"})
         store._keeper().pause(missing)

@@ -17,7 +17,6 @@ from godwit.stores.replication import (
     ReplicationMode,
 )
 from helpers import CustomStore, run_python
-from support.cores import IS_ON_LOG, old_core_only
 from support.wait import eventually
 
 
@@ -62,7 +61,6 @@ def test_items_with_the_same_run_id_stay_distinct_in_custom_stores(open_store):
         assert {"a", "b", "r2"} <= set(copy.list_ids())
 
 
-@pytest.mark.usefixtures("on_the_log")
 def test_a_second_process_takes_its_turn_without_losing_a_write(home, open_store, directory):
     with open_store(directory("copy")) as store:
         store.save({"id": "x"})
@@ -70,15 +68,6 @@ def test_a_second_process_takes_its_turn_without_losing_a_write(home, open_store
         assert run_python("import godwit", program, cwd=home).returncode == 0
         eventually(lambda: store.save({"id": "z"}), ignoring=[GodwitError])
         assert store.list_ids() == ["x", "y", "z"]
-
-
-@old_core_only("the log fences the first process, which continues after the second")
-def test_second_process_is_refused_with_a_remedy(home, open_store, directory):
-    with open_store(directory("copy")) as store:
-        store.save({"id": "x"})
-        program = "godwit.open('primary', {'t0': 'copy'}, data_dir='elsewhere').save({'id': 'y'})"
-        result = run_python("import godwit", program, cwd=home)
-        assert "connect" in result.stderr and "read_only" in result.stderr
 
 
 def test_store_reopens_after_its_directories_move(home, open_store, directory):
@@ -102,51 +91,20 @@ def test_close_does_not_wait_for_an_unreachable_target(home, open_store, directo
 def test_sync_write_reports_the_error_of_the_target(open_store):
     custom = CustomStore()
     save = custom.save
-    allowed = [".godwit"]
-    custom.save = lambda item: save(item) if item.run_id.startswith(allowed[0]) else 1 / 0
+    is_broken = False
+    custom.save = lambda item: 1 / 0 if is_broken else save(item)
     store = open_store(
         ReplicaTarget("t", custom, "r", sync_timeout_seconds=1), mode=ReplicationMode.SYNC
     )
-
-    if IS_ON_LOG:  # A target that only refuses the name keeps the write in its log.
-        store.list_ids()
-        allowed[0] = "nothing"
+    store.list_ids()  # Opens the group while the target still works.
+    is_broken = True
 
     def error_names_the_cause():  # On a busy machine a write can time out before its first attempt.
         with pytest.raises(GodwitError) as caught:
             store.save({"id": "x"})
-        return ("ZeroDivisionError" if IS_ON_LOG else "put 'x': ZeroDivisionError") in str(caught.value)
+        return "ZeroDivisionError" in str(caught.value)
 
     eventually(error_names_the_cause)
-
-
-@pytest.mark.slow  # This test waits for one of godwit's built-in timeouts.
-@old_core_only("the log of a directory fences a killed process without a wait")
-def test_wait_for_a_killed_process_is_logged_and_interruptible(home):
-    run_python(
-        """
-        import godwit, os
-        store = godwit.open("a", {"copy": "b"}, data_dir="one", mode="sync")
-        store.save({"id": "x"})
-        os._exit(0)
-    """,
-        cwd=home,
-    )
-    result = run_python(
-        """
-        import godwit, logging, os
-        class Interrupt(logging.Handler):
-            def emit(self, record):
-                print(record.getMessage(), flush=True)
-                os.kill(os.getpid(), signal.SIGINT)
-        logging.getLogger("godwit").addHandler(Interrupt())
-        godwit.open("a", {"copy": "b"}, data_dir="two").save({"id": "y"})
-    """,
-        cwd=home,
-    )
-    assert "whether another node serves the group" in result.stdout
-    assert "KeyboardInterrupt" in result.stderr
-    assert not (home / "a/y").exists()
 
 
 def test_growing_file_is_not_saved(home, open_store, directory):

@@ -16,7 +16,6 @@ import pytest
 from godwit import GodwitError, InvalidArgumentError
 from godwit.multi_primary import MultiMasterDB
 from godwit.stores import get_store
-from support.cores import IS_ON_LOG
 from support.wait import eventually
 
 # Code from a third-party guide, unchanged except for indentation and the missing import.
@@ -240,12 +239,12 @@ def test_node_catches_up_on_writes_and_deletes_after_its_disk_returns(home, open
 
 @pytest.mark.slow  # This test waits for one of godwit's built-in timeouts.
 def test_hung_node_does_not_block_calls(home, open_db):
-    others = [f"{home}/second"] if IS_ON_LOG else []  # A new node lists nothing until it has met another.
     with socket.create_server(("127.0.0.1", 0)) as hole:
         url = f"s3://results?region=r&endpoint=http://127.0.0.1:{hole.getsockname()[1]}"
         keys = {"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "key"}
         with mock.patch.dict(os.environ, keys):
-            db = open_db(url, f"{home}/disk", *others)
+            # A new node lists nothing until it has met another.
+            db = open_db(url, f"{home}/disk", f"{home}/second")
             assert set(db.write("k", 1).pending) - {"second"} == {"results"}
             assert (db.read("k"), db.keys(), db.conflicts()) == (1, ["k"], [])
             db.close(0)

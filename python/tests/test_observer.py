@@ -8,7 +8,6 @@ import pytest
 from helpers import run_python
 
 from support.collector import opentelemetry_python
-from support.cores import IS_ON_LOG
 from support.wait import eventually
 
 
@@ -30,8 +29,7 @@ def test_the_observer_receives_each_request_with_its_stages(home, observed):
         assert not store.exists("absent")
     eventually(lambda: any(request.key.startswith("absent") for request in observed))
     [put] = [request for request in observed if request.operation == "put"]
-    writes = {"store primary append"} if IS_ON_LOG else {"store primary put", "store west put"}
-    assert writes | {"commit", "target west"} <= set(map(str, put.stages))
+    assert {"store primary append", "commit", "target west"} <= set(map(str, put.stages))
     assert all(0 <= stage.duration <= put.duration for stage in put.stages)
     assert (put.error, observed[-1].error) == ("", "not_found")
 
@@ -61,5 +59,5 @@ def test_calls_join_the_callers_opentelemetry_trace(home):
         """, cwd=home)
     assert done.returncode == 0, done.stderr
     edges = list(map(tuple, json.loads(done.stdout)))
-    assert sorted(child for parent, child in edges if parent == "job") == ["godwit copy", "godwit get", "godwit put"]
-    assert {("godwit put", "store primary put"), ("godwit copy", "store west put")} <= set(edges)
+    assert sorted(child for parent, child in edges if parent == "job") == ["godwit get", "godwit put"]
+    assert ("godwit put", "store primary append") in edges

@@ -12,8 +12,6 @@ from godwit.quorum import LeaderlessDB
 from godwit.stores.replication import ReadPreference, ReplicaTarget, ReplicationConfig, ReplicationMode
 from support.fake_s3 import FakeS3, drop_request, hold_until, refuse
 
-needs_log = pytest.mark.usefixtures("on_the_log")  # The old core's readers have no rows.
-
 
 @pytest.fixture
 def servers(cleanup):
@@ -79,7 +77,6 @@ def test_a_reader_follows_a_writer_that_replaces_its_checkpoints(servers, reader
             assert reader.get("n69").batch == batch and not reader.exists(f"n{batch}")
 
 
-@needs_log
 @pytest.mark.parametrize("size", [10, 100_000])
 def test_a_reader_finds_an_object_whose_name_the_stores_refuse(servers, reader, size):
     for s3 in servers:
@@ -100,7 +97,6 @@ def test_a_reader_sees_an_object_that_no_writer_has_imported(home):
     assert (home / "got").read_bytes() == b"2"
 
 
-@needs_log
 def test_a_reader_of_a_multi_primary_database_merges_concurrent_values(home):
     nodes = {name: f"{home}/{name}" for name in "abc"}
     with MultiMasterDB(nodes, merges=True) as writer:
@@ -119,7 +115,6 @@ def test_a_reader_of_a_multi_primary_database_merges_concurrent_values(home):
             reader.write("k", 1)
 
 
-@needs_log
 def test_a_reader_of_a_leaderless_database_asks_a_quorum(home):
     nodes = {name: f"{home}/{name}" for name in "abc"}
     with LeaderlessDB(nodes) as writer:

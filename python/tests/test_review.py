@@ -7,8 +7,6 @@ import pytest
 
 from godwit import InvalidArgumentError, NotFoundError
 from godwit.stores.replication import ReplicaTarget, ReviewKind
-from helpers import logged
-from support.cores import old_core_only
 from support.daemon import block_key
 from support.wait import eventually
 
@@ -97,14 +95,6 @@ def test_review_spans_several_pages(store, copy):
         make_conflict(store, copy / id)
     with mock.patch("godwit._review._PAGE", 2):
         assert sorted(item.key for item in store.review()) == list("abcde")
-
-
-@old_core_only("the log lists review items from its rows, without asking a store")
-def test_unreachable_store_is_logged(home, store, copy, caplog):
-    copy.rename(home / "gone")
-    copy.write_bytes(b"")
-    store.review()
-    assert "no response from copy" in "".join(logged(caplog))
 
 
 def test_misspelled_kind_or_action_gets_a_suggestion(store):

@@ -5,7 +5,6 @@ import json
 import pytest
 from godwit import _native
 
-from support.cores import IS_ON_LOG
 from support.daemon import NO_SPURIOUS_FAILOVER
 from support.ports import reserve_port
 from support.sharded import bucket_in
@@ -88,11 +87,11 @@ def test_status_events_and_review_cover_all_nodes(sites):
         lambda library: fields([library.status()], "primary", "conflicts"),
         lambda cli: fields(cli("status"), "primary", "conflicts"),
     ) == [("a", 4)]
-    # Prometheus sums the nodes' metrics, so only one node counts a conflict: on the log, the primary.
-    for site, count in zip(sites, (4, 0) if IS_ON_LOG else (0, 4)):
+    # Prometheus sums the nodes' metrics, so only the primary counts a conflict.
+    for site, count in zip(sites, (4, 0)):
         assert f'godwit_conflicts{{group="g"}} {count}\n' in site.daemon.request("GET", "/metrics")[1].decode()
-    holder = "a" if IS_ON_LOG else "b"  # On the log, the primary has a copy of each review item.
-    assert sorted(item[:2] for item in review(sites)) == [(key, holder) for key in KEYS]
+    # The primary has a copy of each review item.
+    assert sorted(item[:2] for item in review(sites)) == [(key, "a") for key in KEYS]
     events = agreed(
         sites,
         lambda library: sorted(fields(library.events(), "number", "event", "key"), key=str),

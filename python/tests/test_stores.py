@@ -25,7 +25,6 @@ from godwit.stores.replication import (
     ReplicationMode,
 )
 from helpers import FOREVER, ROOT, CustomStore, Result, logged, run_python
-from support.cores import IS_ON_LOG, old_core_only
 from support.wait import DEFAULT_TIMEOUT, eventually
 
 
@@ -283,14 +282,13 @@ def test_moved_primary_is_recognised_but_another_directory_is_not(home, caplog, 
     assert f"{home}/other" in logged(caplog)[0]
 
 
-@old_core_only("the log loses nothing with its data_dir")
-def test_close_reports_a_removed_data_dir(home, open_store):
+def test_a_removed_data_dir_loses_no_write(home, open_store):
     store = open_store(f"{home}/copy")
     store.save({"id": "x"})
     os.rename(f"{home}/state", f"{home}/gone")
-    with pytest.raises(GodwitError, match="data_dir was removed"):
-        store.close()
     store.close()
+    assert open_store(f"{home}/copy").get("x") == {"id": "x"}
+    assert os.path.exists(f"{home}/copy/x")
 
 
 def test_event_handler_may_close_the_store(home, open_store):
@@ -354,8 +352,8 @@ def test_on_insufficient_acks_decides_whether_a_save_fails(open_store, choice):
     custom = CustomStore()
     target = ReplicaTarget("lost", custom, "r", sync_timeout_seconds=0.5)
     store = open_store(target, mode=ReplicationMode.SYNC, on_insufficient_acks=choice)
-    if IS_ON_LOG:  # Without its target, a new group would refuse the write at once.
-        store.save({"id": "x"})
+    # Without its target, a new group would refuse the write at once.
+    store.save({"id": "x"})
     custom.save = mock.Mock(side_effect=ConnectionError)
     if choice is OnInsufficientAcks.FAIL:
         with pytest.raises(TimeoutError):
@@ -384,12 +382,8 @@ def test_target_can_be_replaced(home, open_store):
     name = store.config.targets[0].name
     store.remove_target(name)
     assert name not in [target.name for target in store.config.targets]
-    if IS_ON_LOG:
-        store.add_target(ReplicaTarget(name, f"{home}/again", "here"))
-        assert store.full_sync(name)[name]["success"] and os.path.exists(f"{home}/again/r1")
-    else:
-        with pytest.raises(GodwitError, match="choose another name"):
-            store.add_target(ReplicaTarget(name, f"{home}/new", "here"))
+    store.add_target(ReplicaTarget(name, f"{home}/again", "here"))
+    assert store.full_sync(name)[name]["success"] and os.path.exists(f"{home}/again/r1")
     store.add_target(ReplicaTarget("new", f"{home}/new", "here"))
     assert store.full_sync("new")["new"]["success"]
     assert os.path.exists(f"{home}/new/r1")
@@ -506,11 +500,9 @@ def test_the_primary_has_a_priority_and_a_bandwidth_as_a_target(open_store, home
     eventually(lambda: store.move_primary(to="t0"), ignoring=(GodwitError,))
     # With equal priorities, "t1" would precede "west".
     eventually(lambda: store.move_primary(dry_run=True)["to"] == "west", ignoring=(GodwitError,))
-    if IS_ON_LOG:  # A target applies the writes in their order.
-        store.save(b"", "empty")
+    store.save(b"", "empty")  # A target applies the writes in their order.
     store.save(b"x" * 1_000_000, "large")  # A quarter of an hour at the limit.
     eventually(lambda: os.path.exists(f"{home}/t1/large"))
-    store.save(b"", "empty")
     eventually(lambda: os.path.exists(f"{home}/west/empty"))
     assert not os.path.exists(f"{home}/west/large")
 

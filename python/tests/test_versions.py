@@ -1,7 +1,6 @@
 """Tests listing and restoring older versions of items."""
 
 from datetime import datetime, timedelta, timezone
-from pathlib import Path
 from unittest import mock
 
 import pytest
@@ -9,7 +8,8 @@ import pytest
 import godwit
 from godwit import GodwitError, InvalidArgumentError, NotFoundError
 from helpers import distinct_time
-from support.cores import old_core_only
+from support.plain_files import installed, older_versions
+from support.wait import eventually
 
 MONTH = timedelta(days=30)
 
@@ -94,18 +94,21 @@ def test_restore_spans_several_pages(store):
     assert {store.get(id) for id in ids} == {b"old"}
 
 
-@old_core_only("on the log, a write succeeds although the store refuses its name")
 def test_failed_key_is_reported_and_other_keys_are_restored(home, store):
-    for id in ("a", "b"):
-        store.save(b"old", id=id)
+    bodies = {id: id.encode() * 100_000 for id in ("a", "b")}  # Too large for a segment of the log.
+    for id, body in bodies.items():
+        store.save(body, id=id)
     before = distinct_time()
-    for id in ("a", "b"):
+    for id in bodies:
         store.delete(id)
-    store.save(b"no file can have the name of its folder", id="a/in-the-way")
-    Path(home, "first/.godwit/escaped").write_text("This file blocks the escaped name too.")
+    for name in ("first", "copy"):
+        eventually(lambda: not any((home / name / id).exists() for id in bodies))
+        for path in older_versions(home / name):
+            if path.read_bytes() == bodies["a"]:
+                path.unlink()
     with pytest.raises(GodwitError, match="1 of 2 keys were not restored; the first is 'a'"):
         store.restore(prefix="", at=before)
-    assert Path(home, "copy/b").read_bytes() == b"old"
+    installed(home / "copy/b", bodies["b"])
 
 
 def test_restore_usage_errors_suggest_a_fix(open_store, directory, store):

@@ -8,5 +8,5 @@ godwit_add_library(cli
           audit_command.cc move_catalogs_command.cc bucket_commands.cc
           debug_command.cc store_doctor.cc trace_command.cc
   DEPS base world http store store_schemes store_s3 store_layers store_coding transfer
-       log config daemon cli_common
+       replica config daemon cli_common
   TESTS cli_test.cc doctor_view_test.cc job_view_test.cc output_test.cc review_view_test.cc service_view_test.cc)

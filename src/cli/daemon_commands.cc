@@ -171,10 +171,9 @@ nlohmann::ordered_json recovery_json(const daemon::Recovery& recovery) {
           {"keys", inventory.keys},
           {"secret", secret},
           {"unusable", inventory.rejected},
-          {"holes", inventory.holes},
-          {"last_cut",
-           inventory.last_cut ? ServiceJson(timestamp(*inventory.last_cut)) : ServiceJson()},
-          {"torn", inventory.is_torn},
+          {"recovery_point", inventory.recovery_point
+                                 ? ServiceJson(timestamp(*inventory.recovery_point))
+                                 : ServiceJson()},
           {"data_dir", placement.data_dir}};
 }
 
@@ -198,22 +197,11 @@ std::string recovery_text(const daemon::Recovery& recovery) {
   } else {
     text += "The store has no access key or policy against which to check the cluster secret.\n";
   }
-  if (inventory.is_torn) {
-    text +=
-        "THE STORE IS TORN: it applied deletes ahead of earlier writes. Check backups and "
-        "tables.\n";
-  } else if (inventory.last_cut) {
+  if (inventory.recovery_point) {
     text += fmt::format(
-        "Recovery point: {}, the store's last recorded cut, or a later state that is complete.\n"
+        "Recovery point: {}.\n"
         "The daemon sets aside any objects that arrived later, and `godwit review` lists them.\n",
-        format_time(*inventory.last_cut));
-  }
-  if (inventory.holes > 0) {
-    text += fmt::format(
-        "The store has {}, whose data is missing: reads fail until you add a store with that "
-        "data.\n"
-        "`godwit review` lists the keys once the daemon runs.\n",
-        counted(inventory.holes, "hole"));
+        format_time(*inventory.recovery_point));
   }
   for (const std::string& record : inventory.rejected) {
     text += fmt::format("Unusable with this secret: {}\n", escape_key(record));
@@ -602,8 +590,8 @@ target. Stop all daemons of the old service first.
 
 At its first start, the daemon rebuilds the catalog from the store: objects, versions, locks, bucket
 settings and access keys. A store does not hold the config, so repeat --mode and --keep-versions.
-The access key 'admin' gets a new secret. A target that was lagging returns to its last complete
-cut, and godwit review lists the objects that arrived later.
+The access key 'admin' gets a new secret. A target that was lagging returns to its recovery point,
+and godwit review lists the objects that arrived later.
 
 With --nodes, rebuilds several sites, and writes the files of godwit init --nodes. Run the command
 on the first node's machine, and name that node after the surviving store. Give one STORE per node,

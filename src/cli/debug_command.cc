@@ -5,7 +5,7 @@
 #include "cli/app.h"
 #include "cli/common/command.h"
 #include "godwit/version.h"
-#include "log/stored/inspect.h"
+#include "replica/log/inspect.h"
 
 namespace godwit::cli {
 namespace {

@@ -49,9 +49,7 @@ const char* actions_help(ReviewKind kind) {
 
 std::string reason_of(const ServiceJson& item) {
   const std::string region = text_of(item, "region");
-  const std::string next = text_of(item, "next_try");
-  return text_of(item, "reason") + (region.empty() ? "" : "; written in " + region) +
-         (next.empty() ? "" : "; next retry " + next);
+  return text_of(item, "reason") + (region.empty() ? "" : "; written in " + region);
 }
 
 /// Rejects a selection that mixes kinds, for which `action` has different meanings,

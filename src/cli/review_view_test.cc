@@ -29,11 +29,10 @@ std::string chosen_ids(ReviewAction action, const std::vector<std::string>& name
 TEST(ReviewView, lists_items_and_the_actions_for_their_kinds) {
   EXPECT_EQ(review_view(ServiceJson::array()), "Nothing needs review.\n");
   EXPECT_TRUE(review_view(ServiceJson::array(), "a/").starts_with("No item matches the prefix"));
-  ServiceJson item = review_item("dead_letter", "b", "k");
-  item["next_try"] = "soon";
+  const ServiceJson item = review_item("dead_letter", "b", "k");
   EXPECT_EQ(review_view(ServiceJson::array({item})),
             "  GROUP  KIND         STORE  SINCE  SIZE  ID               REASON\n"
-            "  g      dead_letter  b      then   4 B   dead_letter/b/k  why; next retry soon\n\n"
+            "  g      dead_letter  b      then   4 B   dead_letter/b/k  why\n\n"
             "dead_letter:  fix the cause, then run `review retry`\n");
 }
 

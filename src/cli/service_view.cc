@@ -81,13 +81,13 @@ std::string failover_loss_text(const ServiceJson& group) {
   return text;
 }
 
-/// Lists the recovery point of each target that follows cuts.
-std::string last_cuts_text(const ServiceJson& group) {
+/// Lists the recovery point of each target that has one.
+std::string recovery_points_text(const ServiceJson& group) {
   std::string text;
   for (const ServiceJson& target : targets_of(group)) {
-    if (!target.contains("last_cut")) continue;
+    if (!target.contains("recovery_point")) continue;
     text += fmt::format("  recovery point of {}: {}\n", text_of(target, "name"),
-                        text_of(target, "last_cut"));
+                        text_of(target, "recovery_point"));
   }
   return text;
 }
@@ -218,9 +218,7 @@ std::string missing_keys_text(const ServiceJson& report, const ServiceJson& grou
     return fmt::format("{} has yet to copy {} from {}.\n", to, counted(lacking, "key"),
                        text_of(report, "from"));
   }
-  return fmt::format("{} {} missing {}; {} of them {} copied from other stores.\n", to,
-                     dry ? "is" : "was", counted(lacking, "key"), count_of(report, "backfilled"),
-                     dry ? "can be" : "were");
+  return fmt::format("{} {} missing {}.\n", to, dry ? "is" : "was", counted(lacking, "write"));
 }
 
 /// Describes what a failover to a store without a complete copy leaves unavailable.
@@ -234,16 +232,10 @@ std::string incomplete_copy_text(const ServiceJson& report) {
       is_total_known ? "" : ", and all that have not been scanned yet", text_of(report, "from"));
 }
 
-/// Describes the state on which a failover lands. Returns "" if the new primary follows no cuts.
+/// Describes the state on which a failover lands. Returns "" if the report names none.
 std::string recovery_point_text(const ServiceJson& report) {
-  if (report.value("torn", false)) {
-    return fmt::format(
-        "  {} IS TORN: it applied deletes ahead of earlier writes. Check backups and tables "
-        "afterwards.\n",
-        text_of(report, "to"));
-  }
-  if (!report.contains("last_cut")) return "";
-  return fmt::format("  Recovery point: {}.\n", text_of(report, "last_cut"));
+  if (!report.contains("recovery_point")) return "";
+  return fmt::format("  Recovery point: {}.\n", text_of(report, "recovery_point"));
 }
 
 /// Announces the refusal of writes that follows a failover. Returns "" if there is none.
@@ -263,7 +255,7 @@ std::string unlisted_loss_text(const ServiceJson& report) {
     text = fmt::format("  At risk: {} that {} is known to lack, and possibly more.\n",
                        counted(lacking, "write"), text_of(report, "to"));
   }
-  const bool has_recovery_point = report.contains("last_cut") && !report.value("torn", false);
+  const bool has_recovery_point = report.contains("recovery_point");
   return text + fmt::format(
                     "  NOT EXACT: this node cannot determine which writes only {} has.\n"
                     "  {} disappear, even if they were acknowledged.\n",
@@ -308,7 +300,7 @@ std::string group_view(const ServiceJson& group) {
                                  text_of(group, "primary_health"), count_of(group, "epoch"));
   if (!has_primary(group)) text = fmt::format("{}: {}\n", name, quorums_of(group));
   text += witness_text(group) + owners_text(group) + distances_text(group);
-  text += failover_text(group) + failback_text(group) + last_cuts_text(group) +
+  text += failover_text(group) + failback_text(group) + recovery_points_text(group) +
           failover_loss_text(group) + node_versions_text(group) + scrubs_text(group) +
           left_out_text(group);
   if (const auto in_doubt = count_of(group, "in_doubt"); in_doubt > 0) {
@@ -402,7 +394,7 @@ std::string move_view(const ServiceJson& report, const ServiceJson& group) {
     text += unlisted_loss_text(report);
     if (is_stale) return text;
     text += fmt::format("  If {} returns, they are set aside for review.\n", from);
-    if (text_of(group, "mode") == "async" || report.contains("last_cut")) return text;
+    if (text_of(group, "mode") == "async" || report.contains("recovery_point")) return text;
     return text + fmt::format(
                       "  Writes acknowledged as semi_sync or sync are also on a target{}.\n",
                       group.value("may_degrade", false) ? ", unless it fell behind unnoticed" : "");

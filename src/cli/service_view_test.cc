@@ -236,27 +236,24 @@ TEST(MoveView, warns_of_a_successor_that_is_behind) {
   EXPECT_NE(move_view(report, group).find("b IS BEHIND"), std::string::npos);
 }
 
-TEST(StatusView, shows_the_last_cut_of_the_targets_that_have_one) {
+TEST(StatusView, shows_the_recovery_point_of_the_targets_that_have_one) {
   ServiceJson groups = group({target("nyc3"), target("fra1")});
-  groups[0]["targets"][1]["last_cut"] = "2026-11-21T05:00:00Z";
+  groups[0]["targets"][1]["recovery_point"] = "2026-11-21T05:00:00Z";
   EXPECT_TRUE(status_view(groups).text.contains(
       "epoch 3\n  recovery point of fra1: 2026-11-21T05:00:00Z\n  TARGET"));
 }
 
-TEST(MoveView, shows_the_recovery_point_unless_the_successor_is_torn) {
+TEST(MoveView, shows_the_recovery_point) {
   ServiceJson report{{"from", "a"}, {"to", "b"}, {"kind", "failover"}, {"exact", false}};
   const ServiceJson unreachable{{"primary_health", "unhealthy"}};
-  report["last_cut"] = "2026-11-21T05:00:00Z";
+  report["recovery_point"] = "2026-11-21T05:00:00Z";
   EXPECT_TRUE(move_view(report, unreachable).contains("Recovery point: 2026-11-21T05:00:00Z"));
-  report["torn"] = true;
-  EXPECT_FALSE(move_view(report, unreachable).contains("Recovery point"));
-  EXPECT_TRUE(move_view(report, unreachable).contains("b IS TORN"));
 }
 
 TEST(MoveView, says_that_an_async_failover_undoes_acknowledged_writes) {
   ServiceJson report{{"from", "a"}, {"to", "b"}, {"kind", "failover"}, {"exact", false}};
   report["lacking"] = 3;
-  report["last_cut"] = "2026-11-21T05:00:00Z";
+  report["recovery_point"] = "2026-11-21T05:00:00Z";
   const std::string text = move_view(report, ServiceJson{{"mode", "async"}});
   EXPECT_TRUE(text.contains("3 writes that b is known to lack")) << text;
   EXPECT_TRUE(text.contains("after the recovery point disappear")) << text;
@@ -264,8 +261,8 @@ TEST(MoveView, says_that_an_async_failover_undoes_acknowledged_writes) {
 }
 
 TEST(MoveView, lists_writes_at_risk_and_flags_an_inexact_list) {
-  ServiceJson report{{"from", "a"},     {"to", "b"},      {"kind", "failover"}, {"lacking", 30},
-                     {"backfilled", 5}, {"exact", false}, {"dry_run", true}};
+  ServiceJson report{{"from", "a"},   {"to", "b"},      {"kind", "failover"},
+                     {"lacking", 30}, {"exact", false}, {"dry_run", true}};
   for (int i = 0; i < 25; ++i) {
     report["at_risk"].push_back({{"key", "key-" + std::to_string(i)}, {"version", "v"}});
   }
@@ -273,7 +270,7 @@ TEST(MoveView, lists_writes_at_risk_and_flags_an_inexact_list) {
   const std::string text = move_view(report, unreachable);
   EXPECT_TRUE(
       text.starts_with("failover: a -> b (plan)\n"
-                       "  b is missing 30 keys; 5 of them can be copied from other stores.\n"
+                       "  b is missing 30 writes.\n"
                        "  At risk: 25 writes.\n"))
       << text;
   EXPECT_NE(text.find("key-19"), std::string::npos);
@@ -303,10 +300,9 @@ TEST(MoveView, suggests_switchover_if_the_primary_is_reachable) {
             "  The move waits until b has caught up; writes pause for the final changes.\n");
   report["dry_run"] = false;
   report["lacking"] = 1;
-  report["backfilled"] = 1;
   EXPECT_EQ(move_view(report, healthy),
             "switchover: a -> b done\n"
-            "  b was missing 1 key; 1 of them were copied from other stores.\n"
+            "  b was missing 1 write.\n"
             "  At risk: nothing.\n");
 }
 

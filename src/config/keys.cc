@@ -189,9 +189,9 @@ Keys<GroupDraft> make_conflict_keys() {
               "how long the version that lost a conflict is kept for `godwit review`; kept forever "
               "if 0, or if `conflict_resolution` is `manual`"),
           key("diverged_writes", GODWIT_FIELD(config.diverged_writes),
-              "what happens to the puts that a failover has [set "
+              "what happens to the writes that a failover has [set "
               "aside](../guides/review.md#set-aside-writes): `review` keeps them for an operator; "
-              "`replay` writes them again, which suits only independent objects"),
+              "`replay` repeats them in `async` mode, which suits only independent objects"),
           key("keep_versions", GODWIT_FIELD(config.keep_versions),
               "how long overwritten and removed versions are kept for `godwit restore`, such as "
               "`30d`; 0: not kept")};
@@ -202,15 +202,14 @@ Keys<GroupDraft> make_health_keys() {
   using T = GroupDraft;
   return {
       key("max_replication_lag", GODWIT_FIELD(config.max_replication_lag),
-          "a target whose replication lag exceeds this limit serves no reads, and causes an alert "
-          "event"),
+          "a target whose replication lag exceeds this limit causes an alert event"),
       key("health_check_interval", GODWIT_FIELD(config.health_check_interval),
           "interval between health checks of each store"),
       key("health_check_timeout", GODWIT_FIELD(config.health_check_timeout),
           "timeout of a health check"),
       key("late_write_window", GODWIT_FIELD(config.late_write_window),
           "how long godwit assumes that a store may still apply a write whose response was lost; "
-          "the key's current version has a safety copy meanwhile"),
+          "the key's current version keeps a second copy in that store meanwhile"),
       key("call_timeout", GODWIT_FIELD(config.call_timeout),
           "default timeout of an operation on the group, such as a read or a write"),
       {{"scrub_interval", "duration", "",
@@ -283,7 +282,8 @@ void add_detection_keys(Keys<GroupDraft>& keys) {
   keys.push_back(
       {{"max_deletes_per_hour", "number", "",
         "replicates the deletes of other tools, up to this number per hour; further deletes wait "
-        "for approval in `godwit review` (default: such deletes are not replicated)"},
+        "for approval in `godwit review` (default: 1000 with `detect_changes`, and otherwise "
+        "none)"},
        [](T& into, const Value& given) {
          into.config.detection.propagate_deletes = true;
          return read_value(given, into.config.detection.max_deletes_per_hour);
@@ -333,8 +333,8 @@ void add_failover_keys(Keys<GroupDraft>& keys) {
           "an async target that lacks a longer period of writes is not promoted automatically"));
   keys.push_back(key("failover_write_pause", GODWIT_FIELD(config.failover.write_pause),
                      "how long the existing buckets refuse writes after a failover that may have "
-                     "lost some; `godwit failover --resume-writes` ends the pause. Only the "
-                     "log, which is not the default core yet, has this pause"));
+                     "lost some; `godwit failover --resume-writes` ends the pause, and "
+                     "a group that replays its diverged writes has none"));
   keys.push_back(key("before_failover_command", GODWIT_FIELD(config.failover.before_command),
                      "a [shell command](failover-commands.md) that must succeed before any "
                      "failover or switchover"));
@@ -600,15 +600,16 @@ Keys<StoreConfig> target_keys() {
               "how long a write waits for this target while no data arrives there"),
           key("max_retry_attempts", GODWIT_FIELD(max_retry_attempts),
               "failed attempts to copy a write to this target before the write is reported as a "
-              "dead letter; the delay then doubles from a minute up to a day"),
+              "dead letter, at most 4; the delay then grows from ten seconds to ten minutes"),
           key("retry_delay", GODWIT_FIELD(retry_delay),
               "delay before the first retry of a failed copy; doubles with each attempt, up to the "
               "maximum of a minute; does not apply while the whole store is unhealthy"),
           key("workers", GODWIT_FIELD(workers),
-              "limit for the adaptive number of concurrent copies, 1 to 768"),
+              "limit for the number of concurrent copies, 1 to 768; a value above 32 acts as 32"),
           key("bandwidth", GODWIT_FIELD(bandwidth),
               "maximum bytes per second copied to this target: `10MiB`, `off`, or a timetable in "
-              "UTC such as `08:00,1MiB 19:00,off`")};
+              "UTC such as `08:00,1MiB 19:00,off`; limits neither objects of up to 64 KiB nor an "
+              "initial sync")};
 }
 
 }  // namespace godwit::config

@@ -24,39 +24,6 @@ MemberState& GroupState::edit(const std::string& store) {
   return *members.insert(place, {.name = store});
 }
 
-bool GroupState::may_diverge(const std::string& store) const {
-  return member(store).is_unmerged || (epoch > 1 && member(store).is_behind());
-}
-
-void GroupState::record_force() {
-  is_forced = may_lack_commits = true;
-  forced_epoch = epoch;
-}
-
-void GroupState::promote(const std::string& store, MoveKind kind) {
-  GODWIT_ASSERT(store != primary);
-  const bool was_in_sync = member(store).is_in_sync();
-  edit(store) = {.name = store, .standing = Standing::in_sync};
-  ++epoch;
-  if (kind == MoveKind::failover) {
-    edit(primary).standing = Standing::behind;
-    edit(primary).is_unmerged = std::exchange(inherits_commits, true);
-    for (MemberState& each : members) {
-      each.is_former = each.name == primary;
-      if (each.is_in_sync() && each.name != store) each.is_unmerged = true;
-    }
-    may_lack_commits =
-        may_lack_commits || is_forced || std::ranges::any_of(members, &MemberState::is_unmerged);
-    if (!was_in_sync) record_force();
-  } else if (is_forced && forced_epoch + 1 == epoch) {
-    forced_epoch = epoch;  // a switchover leaves no commit behind
-  }
-  primary = store;
-  lease = 0;
-  successor.clear();
-  veto = {};
-}
-
 Duration FailbackCount::wait(Duration cooldown) const {
   constexpr Duration kMaxWait = std::chrono::days(1);
   Duration time = std::max<Duration>(cooldown, std::chrono::seconds(1));

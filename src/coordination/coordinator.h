@@ -32,7 +32,7 @@ struct FailbackCount {
   bool operator==(const FailbackCount&) const = default;
 };
 
-/// A stopping primary's objection to automatic failovers; see primary/failover/planned_stop.h. Only
+/// A stopping primary's objection to automatic failovers (primary/nodes/README.md). Only
 /// the primary's node changes the veto, and needs no coordinator to do so: within an epoch, every
 /// node keeps the greatest value that it has seen.
 struct FailoverVeto {
@@ -44,17 +44,12 @@ struct FailoverVeto {
 /// The ID of a lease; 0 means none.
 using LeaseId = std::int64_t;
 
-/// One store in the state of its group. See primary/role/members.h.
+/// One store in the state of its group.
 struct MemberState {
   std::string name;
   Standing standing = Standing::joining;
   bool is_leaving = false;  ///< the primary's config no longer lists the store
   bool is_paused = false;   ///< by an operator, through another node than the store's own
-  /// The primary that the last failover replaced, or a sibling that was replaced with that primary
-  /// (primary/role/promotion.h), until the store is in sync.
-  bool is_former = false;
-  /// The store may have held commits at a failover, and no primary has read all its changes since.
-  bool is_unmerged = false;
   /// A primary that failed or stopped, until it is promoted again or an operator switches over.
   bool is_displaced = false;
 
@@ -75,21 +70,17 @@ struct GroupState {
   /// A target that offers to replace the primary, because the primary's node has become silent.
   std::string successor = {};
   /// Only a former primary may hold some committed writes, because an operator has promoted a store
-  /// that was behind, or a target was lost too. Reset once the primary has merged all stores.
+  /// that was behind, or a target was lost too. Counts only with `inherits_commits`.
   bool is_forced = false;
-  /// Set from a failover until the in-sync targets hold the writes of earlier epochs.
+  /// Set from a move of the primary until the new primary has begun its epoch.
   bool inherits_commits = false;
   /// A forced failover has given up the writes of earlier epochs that no in-sync store holds.
   std::uint32_t forced_epoch = 0;
-  /// Set from a failover until the primary is known to hold every write that a target has
-  /// acknowledged. Afterwards, a tentative write that only a former primary holds has failed.
+  /// The last move of the primary may have lost acknowledged writes.
   bool may_lack_commits = false;
   FailbackCount failbacks = {};
   FailoverVeto veto = {};
-  /// Tells apart the deployments whose markers have the same names. 0 if the markers hold no state.
-  WallTime created{};
-  IncidentLog incidents = {};  ///< merged whatever the order of two states
-  // Only a group on the log has the remaining fields (log/nodes/README.md).
+  IncidentLog incidents = {};   ///< merged whatever the order of two states
   std::uint64_t log_epoch = 0;  ///< the number of the last epoch that any primary has begun
   std::string wanted = {};      ///< the store that takes over once it has caught up
 
@@ -98,13 +89,6 @@ struct GroupState {
   [[nodiscard]] const MemberState& member(const std::string& store) const;
   /// Returns the member `store`, which is added if it is not listed. Invalidates other references.
   [[nodiscard]] MemberState& edit(const std::string& store);
-  /// Returns true if `store` may hold writes of an earlier epoch that the primary will roll back.
-  [[nodiscard]] bool may_diverge(const std::string& store) const;
-  /// Records that the failover that has just begun this epoch may have lost acknowledged writes.
-  void record_force();
-  /// Begins the next epoch, with the primary `store` and without a lease.
-  /// REQUIRES: `store` is not the primary.
-  void promote(const std::string& store, MoveKind kind);
   /// Records what the move that is about to end this epoch means for the limits of failovers, and
   /// for an automatic failback.
   void count_move(const MoveOptions& move, WallTime now);
@@ -122,8 +106,8 @@ struct GroupSnapshot {
 inline constexpr std::size_t kMaxTargets = 64;  ///< of one group
 
 /// The service through which the nodes of a group agree on the primary, the epoch and the
-/// members. Which node may write is decided by a lease (primary/role/primary_lease.h), or, if one
-/// node serves all stores, by an ownership marker object in each store.
+/// members. Which node may write is decided by a lease (primary/nodes/lease.h), or, if one node
+/// serves all stores, by the fence of each store's log (replica/log/run.h).
 ///
 /// Changing the primary is a `compare_and_swap` to a higher epoch, made before the new primary
 /// accepts writes. Of two concurrent changes, one fails.

@@ -61,10 +61,10 @@ Json to_json(const GroupState& state) {
   for (const Incident& incident : state.incidents) incidents.push_back(to_json(incident));
   Json members = Json::object();
   for (const MemberState& member : state.members) {
-    members[member.name] = {
-        {"standing", member.standing},       {"is_leaving", member.is_leaving},
-        {"is_paused", member.is_paused},     {"is_former", member.is_former},
-        {"is_unmerged", member.is_unmerged}, {"is_displaced", member.is_displaced}};
+    members[member.name] = {{"standing", member.standing},
+                            {"is_leaving", member.is_leaving},
+                            {"is_paused", member.is_paused},
+                            {"is_displaced", member.is_displaced}};
   }
   return {{"epoch", state.epoch},
           {"primary", state.primary},
@@ -77,7 +77,6 @@ Json to_json(const GroupState& state) {
            {{"last_ns", to_json(state.failbacks.last)}, {"relapses", state.failbacks.relapses}}},
           {"incidents", std::move(incidents)},
           {"failover_is_paused", state.failover_is_paused},
-          {"created_ns", to_json(state.created)},
           {"lease", state.lease},
           {"changes", state.changes},
           {"veto", {{"changes", state.veto.changes}, {"is_set", state.veto.is_set}}},
@@ -99,8 +98,6 @@ GroupState to_state(const Json& json) {
     fields.at("standing").get_to(member.standing);
     fields.at("is_leaving").get_to(member.is_leaving);
     fields.at("is_paused").get_to(member.is_paused);
-    fields.at("is_former").get_to(member.is_former);
-    fields.at("is_unmerged").get_to(member.is_unmerged);
     fields.at("is_displaced").get_to(member.is_displaced);
   }
   const Json& failovers = json.at("failovers");
@@ -111,7 +108,6 @@ GroupState to_state(const Json& json) {
   state.failbacks = {.last = to_time(failbacks.at("last_ns")),
                      .relapses = failbacks.at("relapses").get<std::uint32_t>()};
   json.at("failover_is_paused").get_to(state.failover_is_paused);
-  state.created = to_time(json.at("created_ns"));
   json.at("lease").get_to(state.lease);
   json.at("changes").get_to(state.changes);
   json.at("veto").at("changes").get_to(state.veto.changes);

@@ -13,10 +13,9 @@ GroupRecord full_record() {
   record.snapshot.state = {
       .epoch = 4'000'000'000,
       .primary = "sgp1",
-      .members =
-          {{.name = "ams3", .standing = Standing::behind, .is_paused = true, .is_former = true},
-           {.name = "nyc3", .is_leaving = true, .is_unmerged = true, .is_displaced = true},
-           {.name = "sgp1", .standing = Standing::in_sync}},
+      .members = {{.name = "ams3", .standing = Standing::behind, .is_paused = true},
+                  {.name = "nyc3", .is_leaving = true, .is_displaced = true},
+                  {.name = "sgp1", .standing = Standing::in_sync}},
       .failovers = {.last = WallTime(123ns), .day = WallTime(-24h), .that_day = 2},
       .failover_is_paused = true,
       .lease = 5,
@@ -27,8 +26,7 @@ GroupRecord full_record() {
       .forced_epoch = 3,
       .may_lack_commits = true,
       .failbacks = {.last = WallTime(456ns), .relapses = 2},
-      .veto = {.changes = 3, .is_set = true},
-      .created = WallTime(789ns)};
+      .veto = {.changes = 3, .is_set = true}};
   return record;
 }
 

@@ -49,7 +49,8 @@ std::string cause_of_move(const MoveOptions& options, const std::string& failure
     if (options.is_temporary) return "the primary's daemon was stopped";
     return options.automatic ? "an automatic failback" : "an operator's command";
   }
-  if (options.automatic) return failure.empty() ? "the primary reached too few nodes" : failure;
+  if (options.automatic)
+    return failure.empty() ? "the primary was unavailable or cut off" : failure;
   return failure.empty() ? "an operator's command" : "an operator's command, after: " + failure;
 }
 
@@ -144,15 +145,14 @@ Incident IncidentWatch::describe(const IncidentLog& log, const GroupStatus& stat
     if (failure.empty()) failure = outage->cause;
   }
   const TargetStatus* const successor = find_target(status, report.to);
-  const bool is_complete =
-      successor != nullptr && successor->holes == 0 && !successor->sync && !successor->is_torn;
+  const bool is_complete = successor != nullptr && successor->holes == 0 && !successor->sync;
   incident.kind = IncidentKind::failover;
   incident.ended.reset();
   incident.cause = cause_of_move(move.options, failure);
   incident.lost_writes = report.exact ? report.at_risk.size() : 0;
   incident.is_lossless =
       incident.lost_writes == 0 && is_complete && (report.exact || move.has_commits);
-  if (!report.is_torn && !report.sync) incident.recovery_point = report.last_cut;
+  if (!report.sync) incident.recovery_point = report.recovery_point;
   return incident;
 }
 

@@ -27,7 +27,7 @@ godwit_add_library(daemon
           api/buckets.cc api/console.cc api/doctor.cc api/groups.cc api/hooks.cc api/jobs.cc
           api/objects.cc api/review.cc api/system.cc api/targets.cc api/versions.cc
           daemon.cc setup.cc surroundings.cc
-  DEPS base world http store store_coding store_file repair peers identity gateway node config daemon_common
+  DEPS base world http store store_coding store_file peers identity gateway node config daemon_common
   LINK nlohmann_json::nlohmann_json
   TESTS changes/change_detector_test.cc changes/s3_events_test.cc
         monitoring/attention_test.cc monitoring/doctor_test.cc monitoring/drill_test.cc

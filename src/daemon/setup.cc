@@ -57,24 +57,6 @@ std::string given_data_dir(const config::Starter& starter, const std::string& wo
   return path;
 }
 
-/// Returns the store that replaces an omitted primary, preferably the configured primary, or "".
-std::string successor_among(const std::vector<config::GivenStore>& stores,
-                            const config::Manifest& manifest) {
-  if (std::ranges::count(stores, manifest.primary, &config::GivenStore::name) > 0) {
-    return manifest.primary;
-  }
-  const auto marked = std::ranges::find_if(stores, &config::GivenStore::is_marked);
-  return marked == stores.end() ? "" : marked->name;
-}
-
-node::Lineup lineup_of(const Setup& setup, const config::Manifest& manifest,
-                       std::string successor) {
-  return {.data_dir = setup.generated.config.groups.front().data_dir,
-          .group = manifest.group,
-          .stores = manifest.members,
-          .successor = std::move(successor)};
-}
-
 Result<void> check_survivor(const std::string& url, const node::FoundMarker& marker) {
   if (marker && *marker) return {};
   if (marker) {
@@ -124,17 +106,13 @@ Result<void> check_unused(Disk& disk, const Recovery& recovery) {
                   .with_hint("move that directory aside, or choose another --data-dir"));
 }
 
-/// Records in `data_dir` that the recovered store is the primary, and the only store in sync. The
-/// epoch is later than that of every object, which a rollback needs to tell new writes from old.
-Result<void> begin_later_epoch(const Recovery& recovery, WallTime now) {
+/// Records in `data_dir` that the recovered store is the primary, and the only store in sync. Nodes
+/// that join the group learn that state from this node.
+Result<void> begin_later_epoch(const Recovery& recovery) {
   const auto& [data_dir, manifest, shards] = recovery.placement;
   for (Shard shard{.count = shards}; shard.index < shard.count; ++shard.index) {
-    const node::Lineup lineup{
-        .data_dir = fmt::format("{}/{}{}", data_dir, manifest.group, shard.path()),
-        .group = manifest.group,
-        .stores = manifest.members,
-        .successor = manifest.primary};
-    GODWIT_CHECK(node::begin_in_epoch(lineup, epoch_by_clock(recovery.inventory.epoch, now)));
+    const std::string folder = fmt::format("{}/{}{}", data_dir, manifest.group, shard.path());
+    GODWIT_CHECK(node::begin_later_epoch(folder, manifest.group, manifest.primary));
   }
   return {};
 }
@@ -163,16 +141,8 @@ Result<Setup> set_up(config::Starter starter, const std::string& working_directo
   }
   GODWIT_TRY(setup.generated,
              config::prepare_starter(world, starter, placement, working_directory));
-  const node::Lineup lineup =
-      lineup_of(setup, placement.manifest, successor_among(stores, placement.manifest));
-  GODWIT_TRY(const std::optional<std::string> former, node::replace_absent_primary(lineup));
-  if (!former) return setup;  // the manifest describes the process that has the group open
-  if (!former->empty()) {
-    setup.warnings.push_back(
-        fmt::format("the primary '{0}' is omitted, so '{1}' takes over; writes that only '{0}' "
-                    "holds are missing until you add that store again",
-                    *former, lineup.successor));
-  }
+  // The manifest describes the process that has the group open.
+  if (node::is_in_use(setup.generated.config.groups.front())) return setup;
   GODWIT_CHECK(config::save_manifest(world, placement));
   return setup;
 }
@@ -219,7 +189,7 @@ Result<Setup> set_up_recovery(config::Starter starter, const Recovery& recovery,
   setup.warnings = choose_detection(starter, placement.manifest, {specs.front()});
   GODWIT_TRY(setup.generated,
              config::prepare_starter(world, starter, placement, working_directory));
-  GODWIT_CHECK(begin_later_epoch(recovery, world.wall_now()));
+  GODWIT_CHECK(begin_later_epoch(recovery));
   GODWIT_CHECK(config::save_manifest(world, placement));
   return setup;
 }
@@ -259,7 +229,7 @@ Result<std::vector<config::StartedNode>> set_up_site_recovery(
   GODWIT_CHECK(world.disk().make_directory(site.data_dir, godwit::Access::owner_only));
   GODWIT_CHECK(save_cluster_secret(world.disk(), site.secrets_dir, recovery));
   GODWIT_TRY(auto nodes, config::write_cluster(world, starter, file, working_directory));
-  const Result<void> begun = begin_later_epoch(recovery, world.wall_now());
+  const Result<void> begun = begin_later_epoch(recovery);
   if (begun) return nodes;
   GODWIT_CHECK(world.disk().remove_file(file));  // the service would start in epoch 1
   return std::unexpected(begun.error());

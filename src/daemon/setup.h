@@ -18,7 +18,7 @@ struct Setup {
 
 /// Recognises the stores by their markers, and calls `config::prepare_starter`. If the stores omit
 /// the group's primary, another store takes over. Also calls `choose_detection`.
-/// Errors: those of `config::place_stores`, `prepare_starter` and `node::replace_absent_primary`.
+/// Errors: those of `config::place_stores` and `prepare_starter`.
 [[nodiscard]] Result<Setup> set_up(config::Starter starter, const std::string& working_directory);
 
 /// A service that can be rebuilt from the first store of a `Starter`.
@@ -53,7 +53,7 @@ struct Recovery {
 /// Like `set_up_recovery`, but for several sites: saves the cluster secret, calls
 /// `config::write_cluster`, and creates the `data_dir` of `site`. The other nodes and the
 /// coordinator learn the epoch from that node. Leaves no config behind after an error.
-/// Errors: those of `write_cluster` and `node::begin_in_epoch`.
+/// Errors: those of `write_cluster` and `node::begin_later_epoch`.
 [[nodiscard]] Result<std::vector<config::StartedNode>> set_up_site_recovery(
     config::ClusterStarter starter, const config::FirstSite& site, const Recovery& recovery,
     const std::string& file, const std::string& working_directory);

@@ -16,4 +16,4 @@ godwit_add_library(gateway
   TESTS protocol/auth_test.cc protocol/chunk_decoder_test.cc
         protocol/xml_test.cc admission/flood_control_test.cc
         gateway_failure_test.cc gateway_multipart_test.cc gateway_test.cc gateway_web_test.cc
-  TEST_DEPS primary gateway_client store_layers store_memory)
+  TEST_DEPS primary_serving gateway_client store_layers store_memory)

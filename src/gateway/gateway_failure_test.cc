@@ -47,7 +47,8 @@ TEST_F(GatewayFailureTest, a_disconnect_during_a_download_closes_the_body_of_the
 
 TEST_F(GatewayFailureTest, a_disconnect_cancels_a_read_that_waits_for_the_store) {
   put("/data/k", "x");
-  faults_.delay = kHang;
+  advance(5s);
+  faults_.delay = target_faults_.delay = kHang;
   const MonoTime begun = world_.mono_now();
   EXPECT_EQ(status({.method = "GET", .target = "/data/k", .connection = {.close_after = 2s}}),
             "no response");
@@ -68,8 +69,9 @@ TEST_F(GatewayFailureTest, a_slow_download_outlasts_the_timeout_and_an_overwrite
 
 TEST_F(GatewayFailureTest, a_request_in_flight_survives_the_removal_of_its_access_key) {
   put("/data/source", "x");
+  advance(5s);
   faults_.delay = 2s;
-  // If-Match costs a slow HEAD, so the copy checks its read permission after the key is removed.
+  // The copy reads its source before the key is removed, and writes afterwards.
   const S3Response& copy = start({"PUT",
                                   "/data/source",
                                   "",
@@ -95,11 +97,14 @@ TEST_F(GatewayFailureTest, store_errors_are_never_reported_as_errors_of_the_clie
            {Code::throttled, "503 SlowDown"},
            {Code::internal, "500 InternalError"}}) {
     SCOPED_TRACE(to_string(code));
-    faults_.error = code;
+    faults_.error = target_faults_.error = code;
     EXPECT_EQ(get("/data/k"), expected);
     EXPECT_EQ(status({"PUT", "/data/k", "new"}), expected);
     EXPECT_EQ(status({"DELETE", "/data/k"}), expected);
-    faults_ = {};
+    faults_ = target_faults_ = {};
+    advance(kTimeout);
+    // A failed write may take effect, but not after the next acknowledged write.
+    put("/data/k", "old");
     advance(kTimeout);
     EXPECT_EQ(get("/data/k"), "old");
   }
@@ -107,8 +112,9 @@ TEST_F(GatewayFailureTest, store_errors_are_never_reported_as_errors_of_the_clie
 
 TEST_F(GatewayFailureTest, an_unreachable_store_does_not_make_a_bucket_look_absent) {
   put("/photos", "");
+  put("/photos/k", "x");
   advance(5s);
-  faults_.error = Code::unavailable;
+  faults_.error = target_faults_.error = Code::unavailable;
   EXPECT_EQ(get("/photos/k"), "503 ServiceUnavailable");
 }
 
@@ -123,7 +129,8 @@ TEST_F(GatewayFailureTest, bulk_delete_reports_a_store_error_for_each_key) {
 
 TEST_F(GatewayFailureTest, a_hung_store_causes_503_after_the_timeout) {
   put("/data/k", "x");
-  faults_.delay = kHang;
+  advance(5s);
+  faults_.delay = target_faults_.delay = kHang;
   for (const char* method : {"GET", "PUT"}) {
     const MonoTime begun = world_.mono_now();
     EXPECT_EQ(status({method, "/data/k"}), "503 ServiceUnavailable") << method;
@@ -151,13 +158,13 @@ TEST_F(GatewayFailureTest, a_failing_store_body_never_looks_like_a_complete_obje
 TEST_F(GatewayFailureTest, a_slow_copy_sends_whitespace_and_then_its_result) {
   put("/data/source", "x");
   advance(5s);
-  S3Request copy{"PUT", "/data/k", "", {{"x-amz-copy-source", "data/source"}}};
+  const S3Request copy{"PUT", "/data/k", "", {{"x-amz-copy-source", "data/source"}}};
   faults_.delay = 25s;
   const S3Response success = send(copy);
   EXPECT_EQ(success.summary(), "200");
   EXPECT_THAT(success.body, HasSubstr(" <CopyObjectResult"));
-  copy.headers = {{"x-amz-copy-source", "data/missing"}};
-  EXPECT_EQ(status(copy), "200 NoSuchKey");
+  faults_.error = target_faults_.error = Code::unavailable;
+  EXPECT_EQ(status(copy), "200 ServiceUnavailable");
 }
 
 TEST_F(GatewayFailureTest, a_slow_completion_finishes_after_the_client_disconnects) {
@@ -167,6 +174,8 @@ TEST_F(GatewayFailureTest, a_slow_completion_finishes_after_the_client_disconnec
   EXPECT_EQ(
       status({.method = "POST", .target = upload, .body = xml, .connection = {.close_after = 15s}}),
       "200 truncated");
+  faults_ = {};
+  advance(kTimeout);
   EXPECT_EQ(stored("main-primary", "data/k"), "x");
 }
 

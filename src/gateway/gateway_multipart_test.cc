@@ -22,7 +22,7 @@ TEST_F(GatewayMultipartTest, a_completed_upload_keeps_its_etag_and_metadata_afte
             etag);
   EXPECT_EQ(get(upload), "404 NoSuchUpload");
   advance(5s);
-  ASSERT_TRUE(run(groups_["main"]->move_primary(context_, {.to = "main-target"})));
+  switch_over();
   const S3Response object = send({"GET", "/data/k"});
   EXPECT_TRUE(object.body == first + "tail");
   EXPECT_EQ(object.header("ETag"), etag);
@@ -59,7 +59,7 @@ TEST_P(PartRulesTest, an_upload_fits_both_stores_and_keeps_its_etag) {
   EXPECT_EQ(send({"POST", upload, list}).element("ETag"), etag);
   EXPECT_EQ(send({"HEAD", "/data/k"}).header("ETag"), etag);
   advance(5s);
-  ASSERT_TRUE(run(groups_["main"]->move_primary(context_, {.to = "main-target"})));
+  switch_over();
   const S3Response object = send({"GET", "/data/k", "", {{"if-match", etag}}});
   EXPECT_TRUE(object.body == parts[0] + parts[1]);
   EXPECT_EQ(send({"GET", "/data"}).element("ETag"), etag);
@@ -185,7 +185,7 @@ TEST_F(GatewayMultipartTest, a_completion_checks_if_match) {
 TEST_F(GatewayMultipartTest, an_upload_survives_a_switchover) {
   const std::string upload = create_upload("/data/k");
   const std::string etag = upload_part(upload, 1, "x");
-  ASSERT_TRUE(run(groups_["main"]->move_primary(context_, {.to = "main-target"})));
+  switch_over();
   EXPECT_EQ(status({"POST", upload, completion_xml({etag})}), "200");
   EXPECT_EQ(get("/data/k"), "x");
 }
@@ -211,17 +211,21 @@ TEST_F(GatewayMultipartTest, a_slow_store_does_not_make_large_puts_interrupt_eac
 
 TEST_F(GatewayMultipartTest, the_sweep_deletes_what_a_stopped_gateway_has_left) {
   upload_part(create_upload("/data/open"), 1, "x");
+  const std::string aborted = create_upload("/data/aborted");
+  upload_part(aborted, 1, "x");
   const std::string upload = create_upload("/data/k");
   EXPECT_EQ(status({"POST", upload, completion_xml({upload_part(upload, 1, "x")})}), "200");
   stop_gateway(0s);
+  // An abort deletes the upload's record first, and then the parts.
+  const std::string record = replica::upload_record_key(aborted.substr(aborted.find('=') + 1));
+  ASSERT_TRUE(run(groups_["main"]->remove(context_, record, {})));
   advance(5s);
-  const UploadTable table(
-      {.group = groups_["main"].get(), .context = context_, .has_primary = true});
+  const UploadTable table({.group = groups_["main"], .context = context_, .has_primary = true});
   const auto count_parts = [&] {
     const auto listing = groups_["main"]->list({.prefix = std::string(kPartKeys)}, {});
     return run(listing->next(context_)).value().size();
   };
-  EXPECT_EQ(count_parts(), 3U);  // includes the part list
+  EXPECT_EQ(count_parts(), 2U);  // a completion takes its parts along
   EXPECT_EQ(run(table.sweep(0s)).value(), 0U);
   EXPECT_EQ(count_parts(), 1U);
   EXPECT_EQ(run(table.sweep(1s)).value(), 1U);

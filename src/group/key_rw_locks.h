@@ -40,9 +40,6 @@ class KeyRwLocks {
   [[nodiscard]] Task<Held> lock_exclusive(const Context& context, const std::string& key);
 
   [[nodiscard]] bool is_held_shared(const std::string& key) const { return shared_.contains(key); }
-  [[nodiscard]] bool is_held_exclusively(const std::string& key) const {
-    return exclusive_.held(key) && !is_held_shared(key);
-  }
 
  private:
   KeyLocks exclusive_;

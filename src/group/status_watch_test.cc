@@ -2,7 +2,6 @@
 
 #include <gtest/gtest.h>
 
-#include "group/health.h"
 #include "support/sim/sim_world.h"
 
 namespace godwit::group {
@@ -70,16 +69,6 @@ TEST_F(StatusWatchTest, reports_reverted_deletes_after_they_stop_and_rate_limite
   EXPECT_EQ(check(), EventLines{}) << "the event is rate-limited";
   status_.at += 10min;
   EXPECT_EQ(check().size(), 1U);
-}
-
-TEST(Health, changes_with_hysteresis_both_ways) {
-  HealthTracker tracker;
-  std::string steps;
-  for (const bool succeeds : {true, false, false, false, true, false, true, true}) {
-    tracker.record(succeeds ? Result<void>() : fail(Code::unavailable, "no"));
-    steps += to_string(tracker.health()).front();
-  }
-  EXPECT_EQ(steps, "hdduuuuh");
 }
 
 TEST(Alarm, fires_again_only_after_the_value_has_dropped_to_half) {

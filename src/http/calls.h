@@ -7,7 +7,7 @@
 #include "http/transport.h"
 
 /// RPC between nodes: an HTTP POST to a base path plus the method name, with binary arguments
-/// (peers/wire.proto). The response is a value or an error. While working, the server sends a
+/// (codec/codec.h). The response is a value or an error. While working, the server sends a
 /// heartbeat byte every second, so a caller detects a dead node quickly, even in a long call.
 /// This framing never changes, so that any two releases can report that they are incompatible.
 namespace godwit::http {

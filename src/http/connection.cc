@@ -6,8 +6,6 @@
 #include <boost/asio/error.hpp>
 #include <utility>
 
-#include "world/progress.h"
-
 namespace godwit::http {
 namespace {
 
@@ -25,9 +23,7 @@ void credit_upload(Connection& connection, MonoTime idle) {
   if (!connection.upload || connection.aborted) return;
   UploadWatch& upload = *connection.upload;
   const Bytes before = std::exchange(upload.moved, connection.stream->bytes_moved());
-  if (upload.moved <= before) return;
-  connection.expire_at(idle, upload.deadline);
-  if (const auto call = upload.call.lock()) call->advance(upload.moved - before);
+  if (upload.moved > before) connection.expire_at(idle, upload.deadline);
 }
 
 }  // namespace

@@ -28,9 +28,8 @@ struct Host;
 
 /// Follows a request's body through the kernel's buffers, which can take long to empty.
 struct UploadWatch {
-  MonoTime deadline;                ///< of the request
-  std::weak_ptr<MeteredCall> call;  ///< see Context::metered_call
-  Bytes moved = 0;                  ///< `Stream::bytes_moved` at the last check
+  MonoTime deadline;  ///< of the request
+  Bytes moved = 0;    ///< `Stream::bytes_moved` at the last check
 };
 
 /// A TCP connection to a server, with its read buffer.

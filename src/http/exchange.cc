@@ -92,7 +92,7 @@ Task<void> ClientExchange::send() {
 }
 
 Task<void> ClientExchange::send_in_steps() {
-  lease_->upload = {context_.deadline(), context_.metered_call(), lease_->stream->bytes_moved()};
+  lease_->upload = {context_.deadline(), lease_->stream->bytes_moved()};
   GODWIT_CO_CHECK(co_await write(as_bytes(out_)));
   if (request_.expect == Expect::continue_100) {
     GODWIT_CO_TRY(const bool may_send, co_await await_continue());

@@ -8,6 +8,7 @@
 #include <set>
 
 #include "godwit/replication_manager.h"
+#include "library/map_store_test.h"
 #include "support/store_fixture.h"
 
 namespace godwit {
@@ -90,20 +91,25 @@ TEST_F(Async, every_class_works_on_a_pool_of_threads) {
 }
 
 TEST_F(Async, a_stop_ends_a_write_that_waits_for_its_targets_and_reports_its_outcome) {
-  open_with_stuck_target();
+  const auto own = std::make_shared<MapStore>("own");
+  config_.mode = Mode::sync;
+  config_.targets[1] = {.name = "b", .region = "far", .sync_timeout = test::kNever, .store = own};
+  open();
+  own->hangs = true;
   std::stop_source stop;
   std::optional<Result<Receipt>> put;
-  begin([&] { return store_->put("k", large_); }, put, stop.get_token());
-  ASSERT_TRUE(run_until([&] { return store_->exists("k", {.from = "a"}).value(); }));
-  ASSERT_FALSE(put);
+  begin([&] { return store_->put("k", "1"); }, put, stop.get_token());
+  EXPECT_TRUE(run_until([&] { return status("b").tasks > 0; }));
+  EXPECT_FALSE(put);
   stop.request_stop();
-  ASSERT_TRUE(run_until([&] { return put.has_value(); }));
+  EXPECT_TRUE(run_until([&] { return put.has_value(); }));
+  own->hangs = false;
+  own->hangs.notify_all();
+  ASSERT_TRUE(put && !*put);
   EXPECT_EQ(put->error().code(), Code::cancelled);
   EXPECT_EQ(put->error().outcome(), Outcome::applied);
   EXPECT_TRUE(store_->put("k", "2", {.mode = Mode::async}));
-  // An ordinary read can wait for "b", whose bandwidth the first write may have spent.
-  EXPECT_TRUE(eventually([&] { return get("k", {.from = "a"}) == "2"; }));
-  close_at_once();
+  EXPECT_EQ(get("k"), "2");
 }
 
 TEST_F(Async, asios_cancellation_ends_the_wait_for_a_switchover) {

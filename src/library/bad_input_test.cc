@@ -8,9 +8,8 @@
 #include <cstdlib>
 #include <map>
 
-#include "catalog/rows.h"
+#include "base/percent.h"
 #include "godwit/replication_manager.h"
-#include "kv/rocks_engine.h"
 #include "support/http_peer.h"
 #include "support/store_fixture.h"
 
@@ -138,8 +137,7 @@ TEST_F(BadInput, a_full_catalog_rejects_writes_keeps_acknowledged_data_and_recov
   }
   ASSERT_FALSE(refused);
   EXPECT_EQ(refused.error().code(), Code::no_space) << refused.error().to_string();
-  EXPECT_EQ(refused.error().outcome(), Outcome::not_applied);
-  EXPECT_FALSE(fs::exists(path("p/" + folders + std::to_string(taken)))) << "nothing was written";
+  EXPECT_NE(refused.error().outcome(), Outcome::applied) << "the log may have the write";
   EXPECT_EQ(get("before"), "2") << "reads still work";
   disk.clear();
   ASSERT_TRUE(eventually([&] { return store_->put("after", "1").has_value(); }));
@@ -161,33 +159,27 @@ TEST_F(BadInput, only_multi_primary_accepts_a_write_region_and_time) {
   }
 }
 
-TEST_F(BadInput, a_catalog_of_a_newer_format_is_refused_and_left_as_it_is) {
-  if (is_on_log()) GTEST_SKIP() << "the log has the format number, and its catalog is a cache";
+TEST_F(BadInput, a_store_of_a_newer_format_is_refused_and_left_as_it_is) {
+  config_.targets.erase(config_.targets.begin());
   open();
-  ASSERT_TRUE(store_->pause("b"));
   ASSERT_TRUE(store_->put("k", "1"));
-  ASSERT_TRUE(store_->close(0s));
+  ASSERT_TRUE(store_->close(kHangLimit));
   store_.reset();
-  kv::RocksEngine engine;
-  std::string before;
-  {
-    auto database = engine.open(path("data/catalog-g-p"), {}).value();
-    before = *database->get(catalog::kSelfKey).value();
-    kv::Batch batch;
-    batch.put(catalog::kSelfKey, static_cast<char>(catalog::kFormat + 1) + before.substr(1));
-    ASSERT_TRUE(database->write(batch, kv::Durability::now));
-  }
+  const auto change_format = [this](const std::string& from, const std::string& to) {
+    for (const std::string store : {"p", "b"}) {
+      std::ifstream file(path(store + "/.godwit/group"));
+      std::string marker(std::istreambuf_iterator<char>(file), {});
+      const std::size_t at = marker.find(R"("log": )" + from);
+      ASSERT_NE(at, std::string::npos) << marker;
+      std::ofstream(path(store + "/.godwit/group")) << marker.replace(at + 7, from.size(), to);
+    }
+  };
+  change_format("1", "2");
   const Error error = refused();
   EXPECT_EQ(error.code(), Code::unsupported) << error.to_string();
-  {
-    auto database = engine.open(path("data/catalog-g-p"), {}).value();
-    kv::Batch batch;
-    batch.put(catalog::kSelfKey, before);
-    ASSERT_TRUE(database->write(batch, kv::Durability::now));
-  }
+  change_format("2", "1");
   open();
-  resume("b");
-  EXPECT_EQ(body_in_b("k"), "1");
+  EXPECT_EQ(get("k"), "1");
 }
 
 /// A local S3 service that responds to each PUT with 200 and the correct ETag, but stores only the
@@ -222,9 +214,12 @@ class ForgetfulS3 {
     const std::string path = target.substr(0, target.find('?'));
     const std::lock_guard lock(mutex_);
     if (method == "PUT") return put(path, head, body);
-    if (target.find("list-type") != std::string::npos) return listing();
+    if (target.find("list-type") != std::string::npos) return listing(target);
+    if (method == "DELETE") {
+      kept_.erase(path);
+      return "HTTP/1.1 204 No Content\r\n\r\n";
+    }
     const auto kept = kept_.find(path);
-    if (method == "DELETE") return "HTTP/1.1 204 No Content\r\n\r\n";
     if (kept == kept_.end()) {
       const std::string why = "<Error><Code>NoSuchKey</Code></Error>";
       return "HTTP/1.1 404 Not Found\r\nContent-Length: " + std::to_string(why.size()) +
@@ -237,6 +232,8 @@ class ForgetfulS3 {
   }
 
   std::string put(const std::string& path, const std::string& head, const std::string& body) {
+    if (kept_.contains(path) && header(head, "if-none-match") == "*")
+      return "HTTP/1.1 412 Precondition Failed\r\nContent-Length: 0\r\n\r\n";
     if (path.starts_with("/bucket/.godwit/")) {
       Kept& kept = kept_[path];
       kept = {.bytes = body, .metadata = ""};
@@ -250,12 +247,26 @@ class ForgetfulS3 {
     return "HTTP/1.1 200 OK\r\nETag: " + etag(body) + "\r\nContent-Length: 0\r\n\r\n";
   }
 
-  /// Returns an empty listing. The internal objects under ".godwit/" are irrelevant here.
-  static std::string listing() {
-    const std::string xml =
-        "<ListBucketResult><Name>bucket</Name><KeyCount>0</KeyCount>"
-        "<IsTruncated>false</IsTruncated></ListBucketResult>";
+  std::string listing(const std::string& target) const {
+    std::string xml = "<ListBucketResult><Name>bucket</Name><IsTruncated>false</IsTruncated>";
+    for (const auto& [path, kept] : kept_) {
+      const std::string key = path.substr(std::string_view("/bucket/").size());
+      if (!key.starts_with(parameter(target, "prefix")) || key <= parameter(target, "start-after"))
+        continue;
+      xml += "<Contents><Key>" + key + "</Key><Size>" + std::to_string(kept.bytes.size()) +
+             "</Size><ETag>" + etag(kept.bytes) +
+             "</ETag><LastModified>2026-11-21T12:00:00.000Z</LastModified></Contents>";
+    }
+    xml += "</ListBucketResult>";
     return "HTTP/1.1 200 OK\r\nContent-Length: " + std::to_string(xml.size()) + "\r\n\r\n" + xml;
+  }
+
+  static std::string parameter(const std::string& target, const std::string& name) {
+    const std::size_t at = target.find(name + "=");
+    if (at == std::string::npos) return "";
+    const std::size_t begin = at + name.size() + 1;
+    std::string value = target.substr(begin, target.find('&', begin) - begin);
+    return percent_decode(value) ? value : "";
   }
 
   static std::string header(const std::string& head, const std::string& name) {

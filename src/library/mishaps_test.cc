@@ -33,23 +33,33 @@ TEST_F(Mishaps, a_restored_data_dir_is_distrusted_and_every_target_is_compared) 
   EXPECT_EQ(body_in_b("k"), "missed by b");
 }
 
-TEST_F(Mishaps, a_removed_data_dir_is_reported) {
-  if (is_on_log()) GTEST_SKIP() << "the log loses nothing with its data_dir";
+TEST_F(Mishaps, a_data_dir_that_is_removed_while_in_use_loses_no_write) {
   open();
+  ASSERT_TRUE(store_->pause("b"));
+  ASSERT_TRUE(store_->put("before", "1"));
   fs::rename(path("data"), path("removed"));
-  const auto closed = store_->close(0s);
-  ASSERT_FALSE(closed);
-  EXPECT_EQ(closed.error().message(), "data_dir was removed while it was in use");
+  ASSERT_TRUE(store_->put("after", "2"));
+  std::ignore = store_->close(0s);  // the catalogs may miss their directory
+  store_.reset();
+  open();
+  EXPECT_EQ(get("before") + get("after"), "12");
+  resume("b");
+  EXPECT_EQ(body_in_b("before") + body_in_b("after"), "12");
 }
 
-TEST_F(Mishaps, a_copied_data_dir_is_rejected_while_the_original_is_in_use) {
-  if (is_on_log()) GTEST_SKIP() << "the log fences the first process instead";
+TEST_F(Mishaps, a_process_with_a_copied_data_dir_displaces_the_original) {
+  config_.targets.front().url = "file://" + path("a");  // RocksDB admits only one process
   open();
   ASSERT_TRUE(store_->put("k", "1"));
   copy_data_dir_in_use();
   config_.data_dir = path("snapshot");
-  EXPECT_NE(refusal().find("served by another node"), std::string::npos);
-  EXPECT_TRUE(store_->put("k", "2"));
+  const std::unique_ptr<ReplicatedStore> original = std::move(store_);
+  open();
+  EXPECT_EQ(get("k"), "1");
+  ASSERT_TRUE(store_->put("k", "2"));
+  EXPECT_FALSE(original->put("k", "3"));
+  EXPECT_EQ(get("k"), "2");
+  std::ignore = original->close(0s);
 }
 
 TEST_F(Mishaps, nothing_is_written_beneath_a_target_that_is_not_mounted) {

@@ -296,15 +296,6 @@ TEST_F(MultiPrimary, a_group_that_had_a_primary_compares_its_stores) {
   EXPECT_TRUE(eventually([&] { return bodies("k") == "-|-|-"; })) << bodies("k");
 }
 
-TEST_F(MultiPrimary, each_change_is_followed_by_a_marker_so_that_an_older_snapshot_is_noticed) {
-  if (is_on_log()) GTEST_SKIP() << "the log itself shows a restored store";
-  config_.health_check_interval = 1s;
-  open();
-  const std::string before = file_contents("sgp1/.godwit/group");
-  put("sgp1", "k", "1");
-  EXPECT_TRUE(eventually([&] { return file_contents("sgp1/.godwit/group") != before; }));
-}
-
 TEST_F(MultiPrimary, external_changes_are_imported_or_reverted) {
   open();
   put("sgp1", "k", "1");

@@ -18,6 +18,7 @@ class Nodes : public StoreTest {
                               .data_dir = path("data-" + name),
                               .region = name,
                               .topology = topology_,
+                              .health_check_interval = health_check_interval_,
                               .health_check_timeout = health_check_timeout_,
                               .late_write_window = 1s}};
     for (std::size_t i = 0; i < kNames.size(); ++i) {
@@ -35,7 +36,7 @@ class Nodes : public StoreTest {
   }
   [[nodiscard]] Node start(const std::string& name) const {
     auto opened = ReplicatedStore::open(config_of(name));
-    EXPECT_TRUE(opened) << opened.error().to_string();
+    if (!opened) throw std::runtime_error(opened.error().to_string());
     return *std::move(opened);
   }
   static std::string read(const Node& node, const std::string& key) {
@@ -66,6 +67,7 @@ class Nodes : public StoreTest {
   }
 
   Topology topology_ = Topology::multi_primary;
+  Duration health_check_interval_ = 30s;
   Duration health_check_timeout_ = 5s;
   std::array<test::ReservedPort, 3> ports_;
 };
@@ -137,28 +139,27 @@ TEST_F(Nodes, every_node_reports_a_regions_outage_backlog_and_recovery) {
 }
 
 TEST_F(Nodes, every_node_reports_the_error_of_a_region_with_an_unmounted_disk) {
+  health_check_interval_ = 200ms;
   const Node sgp1 = start("sgp1");
   Node nyc3 = start("nyc3");
   ASSERT_TRUE(sgp1->put("k", "1"));
   ASSERT_TRUE(eventually([&] { return read(nyc3, "k") == "1"; }));
-  // A node records which directory is its store only at the end of its first health check.
-  ASSERT_TRUE(eventually([&] {
-    return fs::exists(path("nyc3/.godwit/group")) &&
-           status_of(nyc3, "nyc3").health == Health::healthy;
-  }));
-  nyc3.reset();
   fs::rename(path("nyc3"), path("disk"));
   fs::create_directory(path("nyc3"));
-  nyc3 = start("nyc3");
   const std::array<const Node*, 2> reporters{&nyc3, &sgp1};
   for (const Node* const node : reporters) {
     ASSERT_TRUE(eventually([&] { return status_of(*node, "nyc3").health == Health::unhealthy; }));
     EXPECT_TRUE(eventually([&] {
-      return status_of(*node, "nyc3").last_error.contains("another directory");
+      return status_of(*node, "nyc3").last_error.contains("mount the disk");
     })) << status_of(*node, "nyc3").last_error;
   }
+  nyc3.reset();
+  const auto refused = ReplicatedStore::open(config_of("nyc3"));
+  ASSERT_FALSE(refused) << "the node has no other store";
+  EXPECT_TRUE(refused.error().message().contains("another directory"));
   fs::remove_all(path("nyc3"));
   fs::rename(path("disk"), path("nyc3"));
+  nyc3 = start("nyc3");
   EXPECT_TRUE(eventually([&] { return status_of(sgp1, "nyc3").health == Health::healthy; }));
 }
 

@@ -94,7 +94,6 @@ Task<std::unique_ptr<Owner>> Owner::try_open(node::Engine& engine, GroupConfig c
   if (!lock) co_return nullptr;
   std::unique_ptr<Owner> owner(new Owner(engine, std::move(config), std::move(lock)));
   GODWIT_CO_CHECK(co_await owner->session_.open(owner->config_));
-  owner->session_.admin().expect_loss_of_data_dir();
   owner->listen();
   co_return owner;
 }

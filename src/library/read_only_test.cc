@@ -126,10 +126,13 @@ TEST_F(ReadOnly, can_be_closed_during_a_streaming_read) {
 
 TEST_F(ReadOnly, refuses_a_store_of_another_group_and_a_database_that_needs_a_lock) {
   fs::create_directories(path("other/.godwit"));
-  std::ofstream(path("other/.godwit/group")) << R"({"group": "other", "target": "a"})";
+  std::ofstream(path("other/.godwit/group"))
+      << R"({"group": "other", "target": "a", "log": 1, "fencing": "revocations"})";
   for (const std::string scheme : {"file://", "rocksdb://"}) {
     config_.targets.front().url = scheme + path("other");
-    EXPECT_EQ(open_reader().error().code(), Code::invalid_argument);
+    const auto reader = open_reader();
+    ASSERT_FALSE(reader) << scheme;
+    EXPECT_EQ(reader.error().code(), Code::invalid_argument);
   }
 }
 

@@ -1,9 +1,10 @@
-#include <cstdio>
+#include <fcntl.h>
+
 #include <cstring>
 #include <future>
 #include <latch>
 
-#include "support/http_peer.h"
+#include "library/map_store_test.h"
 #include "support/random_bytes.h"
 #include "support/store_fixture.h"
 
@@ -219,8 +220,7 @@ TEST_F(StoreTest, the_configured_primary_has_its_bandwidth_after_a_switchover) {
   ASSERT_TRUE(eventually([&] { return settled(); })) << diagnostics();
   ASSERT_TRUE(store_->put("as-target", body));
   ASSERT_TRUE(eventually([&] { return body_in_b("as-target") == body; }));
-  ASSERT_TRUE(store_->put("later", ""));
-  ASSERT_TRUE(eventually([&] { return fs::exists(path("p/later")); })) << diagnostics();
+  ASSERT_TRUE(eventually([&] { return status("p").lag > 1s; })) << diagnostics();
   EXPECT_FALSE(fs::exists(path("p/as-target")));
 }
 
@@ -241,13 +241,14 @@ TEST_F(StoreTest, a_clean_close_drains_within_its_time) {
 }
 
 TEST_F(StoreTest, a_data_dir_in_use_by_another_process_is_refused) {
-  fs::create_directories(path("data/coordinator"));
-  const std::string command = "exec flock " + path("data/coordinator/lock") + " cat";
-  std::FILE* other = ::popen(command.c_str(), "w");
-  ASSERT_NE(other, nullptr);
-  EXPECT_TRUE(eventually([&] { return refusal().find("another process") != std::string::npos; }))
-      << refusal();
-  ::pclose(other);
+  fs::create_directories(path("data/catalog-g-p"));
+  const int other = ::open(path("data/catalog-g-p/LOCK").c_str(), O_RDWR | O_CREAT, 0600);
+  // Unlike RocksDB's own lock, this kind also excludes the process that holds it.
+  struct flock whole_file{};
+  whole_file.l_type = F_WRLCK;
+  ASSERT_EQ(::fcntl(other, F_OFD_SETLK, &whole_file), 0);
+  EXPECT_TRUE(refusal().contains("another process")) << refusal();
+  ::close(other);
   open();
 }
 
@@ -269,7 +270,7 @@ TEST_F(StoreTest, a_missing_primary_is_treated_as_lost_not_empty) {
   store_.reset();
   fs::remove_all(path("p"));
   config_.health_check_timeout = 1s;  // opening waits this long for the missing primary
-  open();
+  store_ = ReplicatedStore::open(config_).value();
   EXPECT_TRUE(eventually([&] { return get("k") == "1"; })) << "a target takes over";
   EXPECT_EQ(body_in_b("k"), "1");
 }
@@ -340,7 +341,9 @@ TEST_F(StoreTest, names_of_targets_are_checked_with_the_nearest_match) {
     EXPECT_EQ(refused.error().code(), Code::not_found);
     EXPECT_EQ(refused.error().hint(), "did you mean 'nyc3'?");
   }
-  EXPECT_EQ(store_->full_sync("p").error().message(), "'p' is the primary, not a target");
+  const auto synced = store_->full_sync("p");
+  ASSERT_FALSE(synced);
+  EXPECT_EQ(synced.error().message(), "'p' is the primary, not a target");
 }
 
 // Elements: A39
@@ -359,9 +362,11 @@ TEST_F(StoreTest, a_full_sync_copies_what_a_target_has_lost) {
 }
 
 TEST_F(StoreTest, a_full_sync_ends_when_its_target_is_paused_or_removed) {
+  config_.targets[1].bandwidth = "1KiB";
+  config_.targets[1].sync_timeout = test::kNever;
   open();
-  // Enough objects to keep the sync running until the target is paused.
-  for (int i = 0; i < 3000; ++i) std::ofstream(path("p/x" + std::to_string(i))) << "";
+  // At that rate, this object keeps the sync running until the target is paused.
+  ASSERT_TRUE(store_->put("k", std::string(4 * kMiB, 'x')));
   std::atomic<int> begun = 0;
   ASSERT_TRUE(store_->on_event([&](const Event& event) {
     if (event.type == EventType::sync_started && event.target == "b") ++begun;
@@ -411,7 +416,8 @@ TEST_F(StoreTest, a_failover_names_what_is_at_risk) {
   ASSERT_TRUE(report) << report.error().to_string();
   EXPECT_EQ(store_->metrics()->failovers, 1U);
   ASSERT_TRUE(eventually([&] { return settled(); }));
-  EXPECT_EQ(get("k").size(), 5'000'000U) << "the object was recovered from the old primary";
+  EXPECT_TRUE(eventually([&] { return get("k").size() == 5'000'000U; }))
+      << "the object is recovered from the former primary";
 }
 
 TEST_F(StoreTest, targets_can_be_added_and_removed_while_open) {
@@ -425,8 +431,9 @@ TEST_F(StoreTest, targets_can_be_added_and_removed_while_open) {
   more = {.name = "d", .url = "fiel:///d", .region = "new"};
   EXPECT_EQ(store_->add_target(more).error().hint(), "did you mean 'file'?");
   more = {.name = "d", .url = "file://" + path("c/d"), .region = "new"};
-  EXPECT_EQ(store_->add_target(more).error().code(), Code::invalid_argument)
-      << "the directory is inside c";
+  const auto nested = store_->add_target(more);
+  ASSERT_FALSE(nested) << "the directory is inside c";
+  EXPECT_EQ(nested.error().code(), Code::invalid_argument);
   ASSERT_TRUE(store_->remove_target("c"));
   EXPECT_EQ(store_->status()->targets.size(), 2U);
   EXPECT_EQ(store_->remove_target("c").error().code(), Code::not_found);
@@ -467,13 +474,12 @@ TEST_F(StoreTest, the_loser_of_a_conflict_is_kept_in_its_directory) {
   ASSERT_TRUE(store_->put("k", "ours"));
   ASSERT_TRUE(eventually([&] { return settled() && body_in_b("k") == "ours"; })) << diagnostics();
   std::vector<std::string> kept;
-  const std::string folder = is_on_log() ? "b/.godwit/bodies" : "b/.godwit/conflicts";
-  for (const auto& entry : fs::recursive_directory_iterator(path(folder))) {
+  for (const auto& entry : fs::recursive_directory_iterator(path("b/.godwit/bodies"))) {
     if (entry.is_regular_file()) kept.push_back(fs::relative(entry.path(), path("b")).string());
   }
   ASSERT_EQ(kept.size(), 1U);
   EXPECT_EQ(body_in_b(kept[0]), "theirs");
-  EXPECT_EQ(is_on_log() ? review().at(0).key : fs::path(kept[0]).filename().string(), "k");
+  EXPECT_EQ(review().at(0).key, "k");
 }
 
 TEST_F(StoreTest, the_loser_of_a_conflict_is_restored_or_dropped) {
@@ -506,9 +512,6 @@ TEST_F(StoreTest, an_overwritten_object_is_restored_in_directories_and_databases
   ASSERT_EQ(versions.size(), 2U);
   EXPECT_EQ(versions[1].size, 5U);
   ASSERT_TRUE(eventually([&] { return settled(); })) << diagnostics();
-  if (!is_on_log()) {
-    EXPECT_EQ(body_in_b(".godwit/versions/dir/k/~" + versions[1].id), "first");
-  }
   ASSERT_TRUE(store_->move_primary({.to = "a"}));
   const auto restored = store_->restore({.key = "dir/k", .version = versions[1].id}).value();
   EXPECT_FALSE(restored.steps.at(0).error);
@@ -664,21 +667,19 @@ TEST_F(StoreTest, status_and_metrics_serialize_to_json) {
 
 TEST_F(StoreTest, closing_cancels_calls_in_flight) {
   config_.mode = Mode::sync;
-  // The write starts when the startup check of the silent target times out. The target's first
-  // health check then takes as long again, so the write is not refused.
-  config_.health_check_timeout = 3s;
-  ::setenv("AWS_ACCESS_KEY_ID", "key", 1);
-  ::setenv("AWS_SECRET_ACCESS_KEY", "secret", 1);
-  test::PeerServer silent([](test::Peer& peer, int) { peer.wait_for_close(); });
-  config_.targets[1].url =
-      "s3://bucket?endpoint=http://127.0.0.1:" + std::to_string(silent.port()) + "&region=x";
-  auto opened = ReplicatedStore::open(config_);
-  ASSERT_TRUE(opened) << opened.error().to_string();
-  store_ = *std::move(opened);
+  const auto own = std::make_shared<MapStore>("own");
+  config_.targets[1] = {.name = "b", .region = "far", .sync_timeout = test::kNever, .store = own};
+  open();
+  own->hangs = true;
   std::promise<Result<Receipt>> put;
-  ASSERT_TRUE(store_->put_async("k", "1", {},
-                                [&](Result<Receipt> done) { put.set_value(std::move(done)); }));
-  ASSERT_TRUE(eventually([&] { return get("k", {.from = "a"}) == "1"; }));
+  ASSERT_TRUE(store_->put_async("k", "1", {}, [&](Result<Receipt> done) {
+    put.set_value(std::move(done));
+    // The close waits for the calls of a custom store.
+    own->throws = true;
+    own->hangs = false;
+    own->hangs.notify_all();
+  }));
+  EXPECT_TRUE(eventually([&] { return status("b").tasks > 0; }));
   const auto left = store_->close(100ms);
   ASSERT_TRUE(left);
   EXPECT_FALSE(left->drained);

@@ -48,7 +48,9 @@ TEST_F(ManagerTest, verify_reports_how_each_object_differs) {
   EXPECT_EQ(report_.same, 6U);
   fs::remove(path("b/k0"));
   write_externally("zombie", "x");
+  const auto written = fs::last_write_time(path("b/k1"));
   damage("k1");
+  fs::last_write_time(path("b/k1"), written);  // as with bit rot
   std::ofstream(path("b/k2"), std::ios::app) << "more";
   const std::map<std::string, FindingKind> listed{
       {"k0", FindingKind::missing}, {"zombie", FindingKind::extra}, {"k2", FindingKind::different}};
@@ -169,7 +171,7 @@ TEST_F(ManagerTest, repair_archives_the_replaced_object_if_either_side_may_be_co
   ASSERT_TRUE(manager_->repair("b", {.level = VerifyLevel::content})->is_complete());
   EXPECT_EQ(body_in_b("k0"), "body");
   std::vector<std::string> kept;
-  for (const auto& entry : fs::recursive_directory_iterator(path("b/.godwit/conflicts"))) {
+  for (const auto& entry : fs::recursive_directory_iterator(path("b/.godwit/bodies"))) {
     if (entry.is_regular_file()) kept.push_back(fs::relative(entry.path(), path("b")).string());
   }
   ASSERT_EQ(kept.size(), 1U);
@@ -399,8 +401,9 @@ TEST_F(ManagerTest, workers_change_under_load_and_no_write_is_lost_or_doubled) {
 
 TEST_F(ManagerTest, reports_the_last_sync_time_of_a_target) {
   open_with_objects(3);
+  ASSERT_TRUE(manager_->sync_all()->is_complete());
   const auto first = status("b").last_sync_time();
-  ASSERT_TRUE(first) << "a new target is compared";
+  ASSERT_TRUE(first);
   fs::remove(path("b/k0"));
   ASSERT_TRUE(manager_->verify("b"));
   EXPECT_FALSE(status("b").last_sync_time()) << "the target is missing an object";

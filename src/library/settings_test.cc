@@ -48,7 +48,7 @@ TEST_F(StoreTest, a_new_target_is_syncing_until_it_has_every_object) {
   ASSERT_TRUE(store_->add_target({.name = "c", .url = url, .region = "r", .bandwidth = "1KiB"}));
   ASSERT_TRUE(store_->add_target({.name = "d", .url = url + "2", .region = "r"}));
   EXPECT_TRUE(eventually([&] { return status("d").state == State::active; }));
-  EXPECT_EQ(status("c").state, State::syncing);
+  EXPECT_TRUE(eventually([&] { return status("c").state == State::syncing; })) << diagnostics();
 }
 
 // Elements: A27

@@ -7,14 +7,12 @@ godwit_add_library(node
           interface/callers.cc interface/failover_commands.cc
           session/admin.cc session/objects.cc session/session.cc
           calls/call_server.cc calls/calls.cc calls/combine.cc
-          log_core/log_archive.cc log_core/log_group.cc log_core/log_mesh.cc log_core/log_nodes.cc log_core/log_targets.cc
-          log_core/log_source.cc log_core/log_upkeep.cc
-          log_core/mesh_archive.cc log_core/mesh_upkeep.cc log_core/stored_group.cc
-          log_core/copy_back.cc log_core/log_origin.cc log_core/takeovers.cc
-          core/catalog_home.cc core/drain.cc core/inventory.cc
-          core/membership.cc core/offline.cc core/open_group.cc core/parts.cc
-          core/read_only_store.cc core/read_sources.cc core/settings.cc core/targets.cc
+          core/archive.cc core/primary.cc core/mesh.cc core/nodes.cc core/targets.cc
+          core/source_log.cc core/upkeep.cc core/mesh_archive.cc core/mesh_upkeep.cc
+          core/stored_group.cc core/copy_back.cc core/origin.cc core/takeovers.cc
+          core/catalog_home.cc core/inventory.cc core/offline.cc core/open_group.cc
+          core/read_only_store.cc core/read_sources.cc
   DEPS base json world kv kv_postgres http codec store store_schemes store_layers store_coding clock crdt
-       coordination transfer peers group log log_primary log_group log_nodes log_mesh primary repair objects
+       coordination transfer peers replica group primary primary_serving primary_nodes mesh objects
   LINK nlohmann_json::nlohmann_json PkgConfig::PROTOBUF
   TESTS calls/call_codec_test.cc calls/combine_test.cc threads/event_pump_test.cc)

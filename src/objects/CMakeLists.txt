@@ -12,4 +12,4 @@ godwit_add_library(objects
   TESTS protocol/config_test.cc protocol/listing_test.cc
         records/access_keys_test.cc
         lifecycle_test.cc public_access_test.cc versions_test.cc
-  TEST_DEPS primary repair store_file store_layers store_memory)
+  TEST_DEPS primary_serving node store_file store_layers store_memory)

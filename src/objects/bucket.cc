@@ -44,7 +44,7 @@ S3Result<void> check_quota(const Quota& quota, group::Usage used, group::Usage g
 /// Returns the usage of a bucket's objects and older versions.
 Task<group::Usage> usage_with_kept_versions(const Bucket& bucket) {
   const Context context = bucket.operation_context();
-  const std::string versions = std::string(catalog::kVersionKeys) + bucket.prefix;
+  const std::string versions = std::string(replica::kVersionKeys) + bucket.prefix;
   GODWIT_CO_TRY(group::Usage used, co_await bucket.usage());
   GODWIT_CO_TRY(const group::Usage kept,
                 co_await bucket.group->local_view().usage(context, versions));
@@ -161,7 +161,7 @@ Task<Receipt> Bucket::apply(const Context& call, const std::string& key,
   options.bucket = name;
   options.incarnation = incarnation;
   const bool is_watched = state && state->settings && state->settings->notifications;
-  if (is_watched && catalog::kind_of(key).is_user_data && key != prefix &&
+  if (is_watched && replica::kind_of(key).is_user_data && key != prefix && !options.imported &&
       replica::is_any<replica::Put, replica::Delete, replica::DeleteVersion>(operation)) {
     options.subscriptions = state->settings->notifications->subscriptions(
         key.substr(prefix.size()), origin ? *origin : EventOrigin());

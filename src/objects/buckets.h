@@ -27,7 +27,7 @@ struct BucketInfo {
 /// so existing data needs no import. The empty object `NAME/`, the marker, keeps an empty bucket in
 /// existence. A bucket's settings are a system record in the bucket's own group. A primary creates
 /// and deletes buckets atomically, and rejects writes to a deleted bucket
-/// (primary/commit/bucket_guard.h). In other groups, a write that races with the deletion makes the
+/// (replica/decide/decide.h). In other groups, a write that races with the deletion makes the
 /// bucket exist again, and so is never hidden.
 ///
 /// A bucket with a location is such a folder in another group. Its record in `new_buckets_in`, the

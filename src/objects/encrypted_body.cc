@@ -122,8 +122,7 @@ transfer::Incoming EncryptingBody::incoming() {
           .size = encrypted_size(*plain_.size),
           .s3_etag = true,
           .may_buffer = plain_.may_buffer,
-          .interrupt = plain_.interrupt,
-          .on_stored = plain_.on_stored};
+          .interrupt = plain_.interrupt};
 }
 
 Task<std::size_t> EncryptingBody::read(MutableByteSpan into) {

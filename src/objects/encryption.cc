@@ -7,10 +7,10 @@
 
 #include "base/integer.h"
 #include "base/text.h"
-#include "catalog/key_kind.h"
 #include "group/interface/local_view.h"
 #include "objects/protocol/xml.h"
 #include "objects/records/data_keys.h"
+#include "replica/format/key_kind.h"
 
 namespace godwit::objects {
 namespace {
@@ -39,7 +39,7 @@ void toggle_checksums(const coding::MasterKey& key, transfer::Attributes& attrib
 /// Returns the text that binds an envelope to the client's object, wherever a store keeps the data.
 /// The text includes the group, because a bucket that is a whole group has no prefix.
 std::string envelope_owner(const Bucket& bucket, std::string_view name) {
-  return (bucket.group->local_view().group_name() + '\0').append(catalog::client_key_of(name));
+  return (bucket.group->local_view().group_name() + '\0').append(replica::client_key_of(name));
 }
 
 coding::Salt salt_in(const Envelope& envelope) {

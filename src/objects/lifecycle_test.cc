@@ -53,13 +53,13 @@ TEST(LifecycleRules, a_period_ends_at_midnight_and_size_limits_are_exclusive) {
   EXPECT_FALSE(rules.expiration_of({.size = 3}).has_value());
 }
 
-class BucketWithRules : public group::PrimaryReplicaTest {
+class BucketWithRules : public test::PrimaryGroupTest {
  protected:
   static constexpr Duration kDay = 10s;
 
   void SetUp() override { open(); }
   Bucket bucket(const std::string& prefix = "b/") {
-    return {.group = group_.get(),
+    return {.group = group_,
             .prefix = prefix,
             .context = context_,
             .timeout = 1min,
@@ -153,8 +153,8 @@ TEST_F(BucketWithRules, the_sweep_deletes_only_the_old_tag_records_of_deleted_ve
 }
 
 TEST_F(BucketWithRules, the_sweep_keeps_the_tags_of_a_version_that_a_restore_can_bring_back) {
-  keep_versions_ = 1h;
-  reopen();
+  options_.keep_versions = 1h;
+  open();
   add("k");
   tag("k", {{"public", "no"}});
   ASSERT_TRUE(remove("b/k"));
@@ -162,13 +162,13 @@ TEST_F(BucketWithRules, the_sweep_keeps_the_tags_of_a_version_that_a_restore_can
 }
 
 TEST_F(BucketWithRules, a_pass_deletes_many_objects_per_round_trip) {
-  set_paused("nyc3", true);
-  set_paused("fra1", true);
+  pause("nyc3");
+  pause("fra1");
   set_rules(lifecycle_with(kExpireCurrent));
   for (int i = 0; i < 100; ++i) add(std::to_string(i));
   wait(2 * kDay);
   pass_.page_size = kMaxPageSize;
-  outages_["sgp1"] = group::Outage::is_slow;
+  outages_["sgp1"] = test::Outage::is_slow;
   const MonoTime begun = world_.mono_now();
   EXPECT_TRUE(run(whole_pass()));
   // Three rounds, with windows of 16, 32 and 64. Eight workers needed 13 rounds.
@@ -247,12 +247,14 @@ TEST_F(BucketWithRules, does_not_apply_rules_that_were_deleted) {
   EXPECT_EQ(remaining(), "k ");
 }
 
-TEST_F(BucketWithRules, pauses_during_a_takeover_but_does_not_wait_for_the_former_primary) {
+TEST_F(BucketWithRules, pauses_after_a_lossy_failover_but_does_not_wait_for_the_former_primary) {
+  options_.stores.policy.pause_after_loss = 1min;
+  options_.stores.policy.fails_over = options_.stores.failover.automatic = false;
+  open();
   set_rules(lifecycle_with(kExpireCurrent));
   add("k");
   wait(kDay);
-  only_fails("sgp1");
-  ASSERT_TRUE(move({.kind = MoveKind::failover, .to = "nyc3"}));
+  fail_over_without("b/lost");
   EXPECT_FALSE(run(whole_pass()));
   EXPECT_EQ(remaining(), "k ");
   wait(2min);

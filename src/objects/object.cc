@@ -154,20 +154,6 @@ Task<group::ReadResult> Object::open(const Context& context,
   co_return co_await open_after_head(context, *this, *range);
 }
 
-asio::awaitable<Context> Object::write_context(Bytes size) const {
-  // A copy shows no bytes, so it is presumed to progress at this rate, as in ProgressMeter. The
-  // primary copies first, and then the targets.
-  constexpr Bytes kCopyRate = kMiB;
-  const Context plain = bucket.operation_context(size);
-  if (plain.deadline() == kNoDeadline) co_return plain;
-  // The write may be forwarded, so it must not depend on this node's catalog.
-  const Context lookup = plain.with_timeout(std::chrono::milliseconds(250));
-  const Result<Bytes> moved =
-      co_await bucket.group->local_view().moved_size(lookup, key, version_id);
-  co_return bucket.context.with_deadline(plain.deadline() +
-                                         std::chrono::seconds(2 * moved.value_or(0) / kCopyRate));
-}
-
 S3Task<Receipt> Object::put(const Context& context, const transfer::Incoming& body,
                             const WriteParams& options) const {
   if (bucket.encrypts() && body.uploaded == nullptr)

@@ -37,9 +37,6 @@ struct Object {
   /// Errors: also those of `ObjectKey::open`.
   [[nodiscard]] Task<group::ReadResult> open(const Context& context,
                                              std::optional<RequestedRange> range) const;
-  /// Returns the context for a `put` of `size` bytes or for a `remove`. Unlike that of
-  /// Bucket::operation_context, its deadline lets the stores copy the version that the write moves.
-  [[nodiscard]] asio::awaitable<Context> write_context(Bytes size = 0) const;
   /// Writes the object, encrypted if `bucket.encrypts()`. Fails with QuotaExceeded before reading a
   /// body that exceeds the quota.
   [[nodiscard]] S3Task<Receipt> put(const Context& context, const transfer::Incoming& body,

@@ -30,7 +30,7 @@ std::string tag_record_key(const Object& object, HybridTime written) {
 }
 
 /// Returns true if the version that the tag record `record_key` describes does not exist. The key
-/// has a suffix if the record holds an ACL or a label.
+/// has a suffix if the record holds an ACL.
 Task<bool> is_orphaned_tag_record(const Bucket& whole_group, const std::string& record_key) {
   GODWIT_CO_TRY(const auto value, co_await whole_group.read_record(record_key));
   if (!value) co_return false;

@@ -45,33 +45,19 @@ S3Task<UploadRecord> find_open(const UploadTable& table, const UploadId& upload)
 }
 
 /// Writes a part's data under a new key, so that concurrent attempts never wait for each other.
-/// Calls `next` with the part once the primary has the data, so that the commits of `next` overlap
-/// with the commit of the data. Does not call `next` if the write has no such wait.
 Task<UploadedPart> write_part_data(const Bucket& bucket, const std::string& id,
-                                   std::uint32_t number, transfer::Incoming body,
-                                   std::function<asio::awaitable<void>(UploadedPart)> next = {}) {
+                                   std::uint32_t number, transfer::Incoming body) {
   World& world = bucket.context.world();
   UploadedPart part{.number = number, .size = body.size.value_or(0), .token = world.random()};
   HashedUpload hashed(world, {body.body, part.size}, body.etag.empty());
-  bool is_stored = false;
-  const auto describe = [&]() -> asio::awaitable<void> {
-    part.etag = co_await hashed.md5_or(body.etag);
-    part.modified = world.wall_now();
-    if (is_stored && next) co_await next(part);
-  };
-  TaskGroup overlapping(world.executor());
   body.body = hashed.upload().body;
   body.s3_etag = true;
-  body.on_stored = [&](const std::string& /*label*/) {
-    if (!std::exchange(is_stored, true)) overlapping.spawn(describe());
-  };
   const Context context = bucket.operation_context(part.size);
   const std::string key = replica::part_key(id, part);
   const WriteParams options;
-  const Result<Receipt> written = co_await bucket.group->put(context, key, body, options);
-  if (is_stored) co_await overlapping.join();
-  GODWIT_CO_CHECK(written);
-  if (!is_stored) co_await describe();
+  GODWIT_CO_CHECK(co_await bucket.group->put(context, key, body, options));
+  part.etag = co_await hashed.md5_or(body.etag);
+  part.modified = world.wall_now();
   co_return part;
 }
 
@@ -207,39 +193,17 @@ S3Result<Attributes> combine_parts(const UploadRecord& record, std::span<const U
   return refuse(kBadDigest, "the parts do not match the checksum of the object");
 }
 
-/// Writes the part list for the targets, and then the object. The two commits overlap, because a
-/// target fetches a list that it lacks.
-S3Task<Receipt> write_uploaded(const Object& object, const transfer::Incoming& body,
-                               const WriteParams& options) {
-  const Uploaded& upload = *body.uploaded;
-  const UploadTable table(object.bucket);
-  const Context context = co_await object.write_context(upload.size());
-  bool has_started = false;
-  S3Result<Receipt> written;
-  TaskGroup writing(object.bucket.context.world().executor());
-  const auto start = [&](const std::string& /*label*/) {
-    if (std::exchange(has_started, true)) return;
-    writing.spawn(store_result(object.put(context, body, options), written));
-  };
-  const Result<void> listed = co_await table.write(replica::part_list_key(upload),
-                                                   replica::encode_part_list(upload), {}, start);
-  if (!has_started) GODWIT_CO_CHECK(listed);
-  start({});
-  co_await writing.join();
-  co_return written;
-}
-
 /// Writes the object, and then marks the upload as completed.
 /// A store assembles only open uploads, so no other completion takes effect once this call returns.
 S3Task<Receipt> commit_upload(const Bucket& bucket, const std::string& key, Uploaded upload,
-                              const WriteParams& options, const OnStored& on_stored) {
+                              const WriteParams& options) {
   const UploadTable table(bucket);
   World& world = bucket.context.world();
   upload.token = world.random();
-  const transfer::Incoming body{
-      .size = upload.size(), .etag = upload.etag, .uploaded = &upload, .on_stored = on_stored};
+  const transfer::Incoming body{.size = upload.size(), .etag = upload.etag, .uploaded = &upload};
   const Object object{bucket, key};
-  S3Result<Receipt> written = co_await write_uploaded(object, body, options);
+  const Context context = bucket.operation_context(upload.size());
+  S3Result<Receipt> written = co_await object.put(context, body, options);
   if (!written && written.error().code != kNoSuchBucket &&
       written.error().to_error().code() == Code::not_found) {
     co_return refuse(kInvalidPart, "no store holds one of the parts: upload the parts again");
@@ -309,8 +273,7 @@ S3Task<CompletedUpload> complete_open(const Bucket& bucket, const std::string& i
     GODWIT_CO_TRY(options.expected, std::move(expected));
   }
   GODWIT_CO_TRY(Receipt receipt,
-                co_await commit_upload(bucket, record.key, std::move(upload.stored), options,
-                                       request.on_stored));
+                co_await commit_upload(bucket, record.key, std::move(upload.stored), options));
   co_return co_await reveal_completed(bucket, std::move(receipt), options.attributes);
 }
 
@@ -335,8 +298,7 @@ S3Task<std::string> Uploads::create(const Bucket& bucket, const std::string& key
 
 S3Task<UploadedPart> Uploads::put_part(const Bucket& bucket, const UploadId& upload,
                                        std::uint32_t number, transfer::Incoming body,
-                                       ChecksumKind verified,
-                                       std::function<void(const UploadedPart&)> on_stored) {
+                                       ChecksumKind verified) {
   GODWIT_ASSERT(body.size.has_value());
   const UploadTable table(bucket);
   GODWIT_CO_TRY(const UploadRecord record, co_await find_open(table, upload));
@@ -350,32 +312,12 @@ S3Task<UploadedPart> Uploads::put_part(const Bucket& bucket, const UploadId& upl
   GODWIT_CO_TRY(const auto upload_key, co_await open_upload_key(bucket, record));
   PartEncoder encoder(world_, upload_key, number, body);
   const std::string key = replica::part_record_key(upload.id, number);
-  std::optional<UploadedPart> described;
-  const auto describe = [&](UploadedPart part) {
-    space.reset();  // the catalog counts the part now
-    checksum.digest = is_verified ? body.digest() : hashed.digest();
-    described = encoder.describe(std::move(part), checksum);
-  };
-  std::optional<Result<void>> recorded;
-  const auto record_early = [&](UploadedPart part) -> asio::awaitable<void> {
-    describe(std::move(part));
-    const auto earlier = co_await table.read(key);
-    if (!earlier) co_return;
-    const auto replaced = replica::decode_part(earlier->value_or(""));
-    const auto shown = co_await reveal_part(bucket, replaced.value_or(UploadedPart()));
-    const bool is_repeated = replaced && shown && shown->etag == encoder.plain.etag;
-    if (on_stored && (!*earlier || is_repeated)) on_stored(encoder.plain);
-    // Only committed data may replace a part, because a failover could otherwise lose both.
-    if (*earlier) co_return;
-    const WriteParams if_absent{.expected = Expected()};
-    recorded = co_await table.write(key, replica::encode_part(*described), if_absent);
-    if (!*recorded && recorded->error().code() == Code::precondition_failed) recorded.reset();
-  };
   GODWIT_CO_TRY(UploadedPart part,
-                co_await write_part_data(bucket, upload.id, number, encoder.body, record_early));
-  if (!described) describe(std::move(part));
-  if (!recorded) recorded = co_await table.write(key, replica::encode_part(*described));
-  GODWIT_CO_CHECK(*recorded);
+                co_await write_part_data(bucket, upload.id, number, encoder.body));
+  space.reset();  // The catalog counts the part now.
+  checksum.digest = is_verified ? body.digest() : hashed.digest();
+  const std::string described = replica::encode_part(encoder.describe(std::move(part), checksum));
+  GODWIT_CO_CHECK(co_await table.write(key, described));
   // The upload may have been completed or aborted while the part was in flight.
   const S3Result<UploadRecord> open = co_await find_open(table, upload);
   if (!open && open.error().code == kNoSuchUpload) release_parts(bucket, upload.id);
@@ -471,7 +413,7 @@ S3Task<Receipt> Uploads::put(const Object& object, const transfer::Incoming& bod
     };
     co_return co_await put_staged(object, body, with_checksum);
   }
-  const Context context = co_await object.write_context(body.size.value_or(0));
+  const Context context = object.bucket.operation_context(body.size.value_or(0));
   if (!is_streamed) co_return co_await object.put(context, body, options);
   bool is_interrupted = false;
   transfer::Incoming watched = body;
@@ -506,8 +448,7 @@ S3Task<Receipt> put_staged(const Object& object, const transfer::Incoming& body,
     const WriteParams finished = options();
     // Ciphertext needs no plain MD5, and a multipart ETag lets an S3 store copy it server-side.
     if (bucket.encrypts()) upload.etag = compose_etag(std::span(&part->etag, 1)).value_or("");
-    receipt =
-        co_await commit_upload(bucket, object.key, std::move(upload), finished, body.on_stored);
+    receipt = co_await commit_upload(bucket, object.key, std::move(upload), finished);
   } else {
     receipt = std::unexpected(part.error());
   }

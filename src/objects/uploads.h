@@ -15,8 +15,6 @@
 
 namespace godwit::objects {
 
-using OnStored = decltype(transfer::Incoming::on_stored);
-
 /// A request to complete a multipart upload.
 struct Completion {
   std::vector<PartInfo> parts;     ///< numbers and ETags, in ascending order
@@ -30,7 +28,6 @@ struct Completion {
   /// Returns the object's retention, given the one with which the upload was created. May be null.
   /// Not called for an upload without a retention, which gets the bucket's default.
   std::function<Task<Retention>(Retention)> final_retention = {};
-  OnStored on_stored = {};  ///< for the write of the object
 };
 
 /// The result of a completion.
@@ -70,12 +67,10 @@ class Uploads {
                                            const WriteParams& options);
   /// Stores or replaces a part. `verified` is the kind of `body.digest`. If the upload has another
   /// kind of checksum, computes that checksum instead. REQUIRES: `body.size` is set, and
-  /// `body.etag` is empty or an MD5 that the body verifies at its end. Calls `on_stored`, if set,
-  /// when the primary on this node has the part and only the targets are awaited.
+  /// `body.etag` is empty or an MD5 that the body verifies at its end.
   [[nodiscard]] S3Task<transfer::UploadedPart> put_part(
       const Bucket& bucket, const UploadId& upload, std::uint32_t number, transfer::Incoming body,
-      transfer::ChecksumKind verified = transfer::ChecksumKind::none,
-      std::function<void(const transfer::UploadedPart&)> on_stored = {});
+      transfer::ChecksumKind verified = transfer::ChecksumKind::none);
   /// Creates the object. For at least an hour, a repetition with the same
   /// parts returns the same ETag and label, and changes nothing. Additional errors, all of which
   /// leave the upload open: InvalidPart, EntityTooSmall, InvalidRequest (wrong size),
@@ -88,8 +83,8 @@ class Uploads {
   /// Returns the open uploads whose keys start with `prefix`. Reads all uploads of the bucket.
   [[nodiscard]] static S3Task<std::vector<UploadId>> list(const Bucket& bucket, std::string prefix);
 
-  /// Writes an object like Object::put. A streamed put is interrupted if its client delays
-  /// other writes of the key (group/streamed_puts.h). The client's retry is therefore staged.
+  /// Writes an object like Object::put. If a streamed put of the key has recently been interrupted,
+  /// or has met an outage, the client's retry is staged.
   [[nodiscard]] S3Task<Receipt> put(const Object& object, const transfer::Incoming& body,
                                     const WriteParams& options);
 

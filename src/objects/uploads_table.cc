@@ -13,7 +13,7 @@ namespace godwit::objects {
 namespace {
 
 constexpr std::size_t kIdRandomBytes = 16;
-constexpr std::size_t kIdPrefixLength = catalog::kUploadIdPrefixLength;
+constexpr std::size_t kIdPrefixLength = replica::kUploadIdPrefixLength;
 constexpr std::size_t kIdLength = kIdPrefixLength + 8 + 2 * kIdRandomBytes;
 /// Maximum number of concurrent reads or deletes of one call.
 constexpr std::size_t kMaxStateRequests = 16;
@@ -133,12 +133,10 @@ Task<void> UploadTable::create(const std::string& id, const replica::UploadRecor
   co_return Result<void>();
 }
 
-Task<void> UploadTable::write(std::string key, std::string value, WriteParams options,
-                              std::function<void(const std::string&)> on_stored) const {
+Task<void> UploadTable::write(std::string key, std::string value, WriteParams options) const {
   const Context context = bucket_.operation_context(value.size());
   ViewBody bytes(as_bytes(value));
-  const transfer::Incoming body{
-      .body = &bytes, .size = value.size(), .s3_etag = true, .on_stored = std::move(on_stored)};
+  const transfer::Incoming body{.body = &bytes, .size = value.size(), .s3_etag = true};
   GODWIT_CO_CHECK(co_await bucket_.group->put(context, key, body, options));
   co_return Result<void>();
 }

@@ -40,9 +40,8 @@ class UploadTable {
   [[nodiscard]] Task<std::map<std::string, std::string>> read_below(std::string prefix) const;
   /// Writes the record of a new upload. Errors: also those of Bucket::apply.
   [[nodiscard]] Task<void> create(const std::string& id, const replica::UploadRecord& record) const;
-  /// See transfer::Incoming for `on_stored`.
-  [[nodiscard]] Task<void> write(std::string key, std::string value, WriteParams options = {},
-                                 std::function<void(const std::string&)> on_stored = {}) const;
+  [[nodiscard]] Task<void> write(std::string key, std::string value,
+                                 WriteParams options = {}) const;
   /// Returns the keys below `prefix`.
   [[nodiscard]] Task<std::set<std::string>> keys_below(std::string prefix) const;
   [[nodiscard]] Task<void> remove(std::string key, WriteParams options = {}) const;

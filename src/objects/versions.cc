@@ -6,7 +6,6 @@
 
 #include "objects/encryption.h"
 #include "replica/format/bucket_record.h"
-#include "replica/format/protection_record.h"
 #include "replica/format/version_key.h"
 #include "store/errors.h"
 
@@ -40,7 +39,7 @@ VersionEntry version_entry(const Bucket& bucket, ListEntry listed) {
 }
 
 std::string listed_name(const std::string& key, std::string_view id) {
-  return std::string(kHistoryKeys) + catalog::history_name(key, id);
+  return std::string(kHistoryKeys) + replica::history_name(key, id);
 }
 
 /// Lists the objects of a group without a primary as null versions.
@@ -255,7 +254,7 @@ S3Result<void> check_versioning_support(const Bucket& bucket) {
     return refuse(kNotImplemented, "versioning and object lock need a group with a primary");
   }
   const std::string& prefix = bucket.prefix;
-  if (prefix != catalog::first_segment(prefix) || prefix.size() > replica::kMaxPolicyPrefix) {
+  if (prefix != replica::first_segment(prefix) || prefix.size() > replica::kMaxPolicyPrefix) {
     return refuse(kNotImplemented, "versioning needs a bucket whose prefix is one folder or empty");
   }
   return {};
@@ -287,16 +286,6 @@ S3Task<void> enable_object_lock(const Bucket& bucket, replica::DefaultRetention 
 
 replica::VersionAttributes attributes_of(const Object& object, HybridTime written) {
   return {std::bind_front(&Bucket::read_record, &object.bucket), object.key, written};
-}
-
-Task<ObjectLock> lock_of(const Object& object, const group::ReadResult& read) {
-  const std::string key =
-      attribute_key(replica::Attribute::lock, object.key, version_of(read).written);
-  GODWIT_CO_TRY(const StoredValue changed, co_await read_at_primary(object.bucket, key));
-  ObjectLock lock = Label::parse(read.object.info.label).lock;
-  if (!changed.version.version) co_return lock;
-  lock.legal_hold = true;  // a damaged record protects the version as a hold does
-  co_return replica::parse_lock_record(changed.value).value_or(lock);
 }
 
 S3Task<void> set_lock(const Object& object, replica::SetLock change) {

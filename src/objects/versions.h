@@ -10,7 +10,7 @@
 #include "replica/format/versioning.h"
 
 /// S3 versioning and object lock. The primary makes all decisions
-/// (replica/write/versioned_write.h), so these calls do not depend on this node's copy of any
+/// (replica/decide/history.h), so these calls do not depend on this node's copy of any
 /// setting. Errors of all calls: those of the group. Thread safety: event loop thread only.
 namespace godwit::objects {
 
@@ -84,8 +84,6 @@ using ReadBody = std::function<Task<group::ReadResult>(const Object& holder)>;
 /// Returns the lookup for the attributes of the version of `object` from the time `written`.
 /// `object` must outlive the result.
 [[nodiscard]] replica::VersionAttributes attributes_of(const Object& object, HybridTime written);
-/// Returns the retention and the legal hold of the version that a read of `object` returned.
-[[nodiscard]] Task<ObjectLock> lock_of(const Object& object, const group::ReadResult& read);
 /// Sets the retention or the legal hold in `change`. Errors: also AccessDenied if the change would
 /// weaken an active retention; InvalidRequest if the bucket has no object lock.
 [[nodiscard]] S3Task<void> set_lock(const Object& object, replica::SetLock change);

@@ -2,6 +2,7 @@
 #include "objects/versions.h"
 
 #include "objects/tags.h"
+#include "replica/format/version_key.h"
 #include "support/primary_fixture.h"
 
 namespace godwit::objects {
@@ -9,7 +10,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-class VersionedBucket : public group::PrimaryReplicaTest {
+class VersionedBucket : public test::PrimaryGroupTest {
  protected:
   void start() {
     open();
@@ -20,11 +21,8 @@ class VersionedBucket : public group::PrimaryReplicaTest {
     ASSERT_EQ(outcome(enable_object_lock(bucket(), retention)), "ok");
   }
   Bucket bucket() {
-    return {.group = group_.get(),
-            .prefix = "b/",
-            .context = context_,
-            .timeout = 1min,
-            .has_primary = true};
+    return {
+        .group = group_, .prefix = "b/", .context = context_, .timeout = 1min, .has_primary = true};
   }
   Object object(const std::string& id = "") { return {bucket(), key_, id}; }
 
@@ -69,11 +67,6 @@ class VersionedBucket : public group::PrimaryReplicaTest {
       after_id = page.entries.back().exact_id;
     }
   }
-  void fail_over() {
-    only_fails("sgp1");
-    ASSERT_TRUE(move({.kind = MoveKind::failover, .to = "nyc3"}));
-  }
-  replica::Replica& first_store() { return *stores().replicas().find("sgp1").value()->replica; }
   Retention retention(RetentionMode mode, Duration period) {
     return {mode, std::chrono::floor<std::chrono::milliseconds>(world_.wall_now() + period)};
   }
@@ -104,12 +97,8 @@ TEST_F(VersionedBucket, an_imported_version_keeps_its_service_id_through_a_failo
   add("2");
   const std::string id = "3fa9c1d2-0b7e-4c55-9e01-7a6b5c4d3e2f";
   const replica::Label label{.id = "0000000100000000-000000000001", .service_id = id};
-  const std::string older = replica::version_key(key_, label.id);
-  WriteParams options;
-  options.metadata.user[kVersionMetadata] = Version{.time = {2}, .region = {}}.to_text();
-  EXPECT_FALSE(run(write(older, "1", options)));  // only an import may write to the history
-  options.metadata.user[replica::kLabelMetadata] = label.to_text();
-  ASSERT_TRUE(run(write(older, "1", options)));
+  const WriteParams options{.imported = ImportedVersion{label.to_text(), world_.wall_now()}};
+  for (int attempt = 0; attempt < 2; ++attempt) ASSERT_TRUE(run(write(key_, "1", options)));
   wait(5s);
   fail_over();
   EXPECT_EQ(history() + body_of(id), "2*11");
@@ -117,26 +106,19 @@ TEST_F(VersionedBucket, an_imported_version_keeps_its_service_id_through_a_failo
   EXPECT_EQ(history() + body_of(id), "2*not_found");
 }
 
-TEST_F(VersionedBucket, the_record_of_an_imported_label_lasts_as_long_as_its_version) {
+TEST_F(VersionedBucket, an_imported_current_version_keeps_its_service_id_when_it_is_replaced) {
   open();
-  const HybridTime written = put(key_, "1").value().version.time;
+  ASSERT_TRUE(put(key_, "1"));
   ASSERT_EQ(outcome(set_versioning(bucket(), Versioning::enabled)), "ok");
   const std::string id = "3fa9c1d2-0b7e-4c55-9e01-7a6b5c4d3e2f";
   const replica::Label label{.id = "0000000100000000-000000000001", .service_id = id};
-  const std::string record = attribute_key(replica::Attribute::label, key_, written);
-  const replica::AttributeRecord value{key_, id, {{replica::kLabelMetadata, label.to_text()}}};
-  ASSERT_TRUE(put(record, value.encode()));
-  const auto survives_sweep = [&] {
-    wait(5s);
-    Bucket whole_group = bucket();
-    whole_group.prefix.clear();
-    EXPECT_TRUE(run(sweep_tags(whole_group, "", world_.wall_now())));
-    return run(whole_group.read_record(record)).value().has_value();
-  };
-  EXPECT_TRUE(survives_sweep());
+  const Bucket own = bucket();
+  ASSERT_TRUE(run(own.apply(context_, key_, replica::SetLabel{label.to_text()}, {})));
   EXPECT_EQ(body_of(id), "1");
+  add("2");
+  EXPECT_EQ(history() + body_of(id), "2*11");
   EXPECT_EQ(destroy(id), "ok");
-  EXPECT_FALSE(survives_sweep());
+  EXPECT_EQ(history() + body_of(id), "2*not_found");
 }
 
 TEST_F(VersionedBucket, deleting_the_latest_version_promotes_the_previous_one_unchanged) {
@@ -159,7 +141,9 @@ TEST_F(VersionedBucket, deleting_the_latest_version_promotes_the_previous_one_un
   EXPECT_EQ(held(key_), "1|1|1");
   EXPECT_EQ(destroy(first), "ok");
   wait(1min);
-  EXPECT_EQ(history() + held(key_) + held(replica::version_key(key_, first)), "-|-|--|-|-");
+  EXPECT_EQ(history() + held(key_), "-|-|-");
+  for (const char* const store : {"sgp1", "nyc3", "fra1"})
+    EXPECT_EQ(names_in(store, ".godwit/bodies/"), std::vector<std::string>()) << store;
   EXPECT_TRUE(delete_bucket());
 }
 
@@ -209,9 +193,9 @@ TEST_F(VersionedBucket, versions_are_listed_in_key_order_with_any_page_size) {
 }
 
 TEST_F(VersionedBucket, every_acknowledged_version_of_a_hot_key_survives_a_failover) {
-  mode_ = Mode::semi_sync;
+  options_.stores.policy.mode = Mode::semi_sync;
   start();
-  outages_["nyc3"] = outages_["fra1"] = group::Outage::is_slow;
+  outages_["nyc3"] = outages_["fra1"] = test::Outage::is_slow;
   std::map<std::string, std::string> acked;
   ASSERT_TRUE(run(write_hot_key(acked)));
   wait(10s);
@@ -220,12 +204,11 @@ TEST_F(VersionedBucket, every_acknowledged_version_of_a_hot_key_survives_a_failo
 }
 
 TEST_F(VersionedBucket, a_former_primary_adds_no_unreplicated_version_to_the_history) {
+  options_.stores.policy.fails_over = options_.stores.failover.automatic = false;
   start_with_lock();
   add("1");
   wait(2s);
-  outages_["nyc3"] = outages_["fra1"] = group::Outage::refuses;
-  add("2");
-  fail_over();
+  fail_over_without(key_);
   add("3");
   only_fails("");
   wait(1min);
@@ -234,7 +217,7 @@ TEST_F(VersionedBucket, a_former_primary_adds_no_unreplicated_version_to_the_his
 }
 
 TEST_F(VersionedBucket, versions_can_be_locked_while_the_former_primary_is_unreachable) {
-  mode_ = Mode::semi_sync;
+  options_.stores.policy.mode = Mode::semi_sync;
   start_with_lock({});
   const std::vector<std::string> ids{add("1"), add("2")};
   fail_over();
@@ -275,8 +258,6 @@ TEST_F(VersionedBucket, history_and_locks_survive_the_loss_of_data_dir) {
   add_marker();
   add("2");
   wait(5s);
-  ASSERT_TRUE(run(group_->close()));
-  group_.reset();
   settling_ = {};
   open("/empty");
   add("3");
@@ -285,26 +266,27 @@ TEST_F(VersionedBucket, history_and_locks_survive_the_loss_of_data_dir) {
   EXPECT_EQ(destroy(first), "AccessDenied");
 }
 
-TEST_F(VersionedBucket, direct_changes_of_locked_versions_are_undone) {
-  detection_ = {.others_write = true, .propagate_deletes = true};
+TEST_F(VersionedBucket, direct_changes_destroy_no_locked_version) {
+  options_.detection = {.others_write = true, .propagate_deletes = true};
   start_with_lock();
-  const std::string older = replica::version_key(key_, add("1"));
+  add("1");
   add("2");
   wait(5s);
-  erase("sgp1", key_);
-  erase("sgp1", older);
-  ASSERT_TRUE(run(first_store().scan(context_)));
-  EXPECT_EQ(held(key_) + held(older), "2|2|21|1|1");
+  const std::vector<std::string> older = names_in("sgp1", ".godwit/bodies/");
+  ASSERT_EQ(older.size(), 1U);
+  erase("sgp1", older[0]);
   scribble("sgp1", key_, "ransom");
-  EXPECT_EQ(get(key_), "2");
-  erase("sgp1", key_);
-  ASSERT_TRUE(run(first_store().resolve_removal(context_, key_, replica::Removal::accept)));
+  scan();
   wait(5s);
-  EXPECT_EQ(held(key_) + history(), "2|2|22*1");
+  EXPECT_EQ(history(), "ransom*21") << "as after a client's put";
+  erase("sgp1", key_);
+  scan();
+  wait(5s);
+  EXPECT_EQ(history(), "x*ransom21") << "as after a client's delete";
 }
 
 TEST_F(VersionedBucket, the_targets_keep_a_version_that_another_program_overwrote) {
-  detection_ = {.others_write = true};
+  options_.detection = {.others_write = true};
   start();
   add("1");
   wait(5s);
@@ -316,10 +298,9 @@ TEST_F(VersionedBucket, the_targets_keep_a_version_that_another_program_overwrot
 
 TEST_F(VersionedBucket, does_not_reuse_an_id_after_a_version_from_a_fast_clock) {
   start();
-  transfer::PrefetchedBody body;
-  body.is_whole = true;
-  const WriteParams ahead{.time = world_.wall_now() + 24h};
-  ASSERT_TRUE(run(first_store().apply(context_, {key_, replica::Put{&body}, ahead}, {})));
+  world_.set_wall_clock(24h);
+  add("");
+  world_.set_wall_clock({});
   const std::string deleted = add("1");
   ASSERT_EQ(destroy(deleted), "ok");
   EXPECT_NE(add("2"), deleted);
@@ -335,19 +316,17 @@ TEST_F(VersionedBucket, restore_of_the_group_finds_its_versions_and_deletes_noth
   wait(1s);
   add("2");
   ASSERT_TRUE(put("unversioned/new", "only copy"));
-  const RestoreReport report = run(repair::restore(context_, *group_, stores(), options)).value();
-  ASSERT_EQ(report.steps.size(), 1U);
-  EXPECT_EQ(report.steps[0].key, "unversioned/new");
-  EXPECT_TRUE(report.steps[0].error);
-  RestoreOptions rest = options;
-  rest.start_after = report.next;
-  ASSERT_TRUE(run(repair::restore(context_, *group_, stores(), rest)));
+  const Result<RestoreReport> report = restore(options);
+  ASSERT_TRUE(report) << report.error().to_string();
+  const auto kept = std::ranges::find(report->steps, "unversioned/new", &RestoreStep::key);
+  ASSERT_NE(kept, report->steps.end());
+  EXPECT_TRUE(kept->error);
   EXPECT_EQ(get(key_), "1");
   EXPECT_EQ(get("unversioned/new"), "only copy");
 }
 
 TEST_F(VersionedBucket, restore_uses_versions_that_keep_versions_and_purge_leave_alone) {
-  keep_versions_ = 10s;
+  options_.keep_versions = 10s;
   start();
   add("1");
   wait(1s);
@@ -359,8 +338,8 @@ TEST_F(VersionedBucket, restore_uses_versions_that_keep_versions_and_purge_leave
   add_marker();
   wait(1min);
   const PurgeOptions all{.prefix = {}, .before = world_.wall_now()};
-  EXPECT_EQ(run(first_store().history().purge(context_, all)).value().versions, 0U);
-  ASSERT_TRUE(run(repair::restore(context_, *group_, stores(), options)));
+  EXPECT_EQ(purge(all).value().versions, 0U);
+  ASSERT_TRUE(restore(options));
   EXPECT_EQ(history(), "1*x1");
 }
 
@@ -374,26 +353,11 @@ TEST_F(VersionedBucket, the_search_for_a_version_skips_the_others) {
     const VersionEntry found = run(find_version(object(id))).value().value();
     EXPECT_EQ(found.version.id, id);
     EXPECT_FALSE(found.is_latest);
-    const auto listing = first_store().list({.prefix = replica::history_search(key_, id)});
-    EXPECT_EQ(run(listing->next(context_))->size(), 3U);
+    const auto listing = group_->list({.prefix = replica::history_search(key_, id)}, {});
+    EXPECT_EQ(run(listing->next(context_))->size(), 2U) << "the latest version and this one";
     EXPECT_EQ(destroy(id), "ok");
     EXPECT_FALSE(run(find_version(object(id))).value());
   }
-}
-
-Task<Duration> time_to_write(Object object) {
-  const Context context = co_await object.write_context();
-  co_return context.deadline() - context.world().mono_now();
-}
-
-TEST_F(VersionedBucket, a_write_gets_time_to_copy_the_version_that_it_moves) {
-  start();
-  EXPECT_LE(run(time_to_write(object())).value(), 1min);
-  add(std::string(kMiB, 'x'));
-  wait(1s);
-  EXPECT_GT(run(time_to_write(object())).value(), 1min);
-  const std::string marker = add_marker();
-  EXPECT_GT(run(time_to_write(object(marker))).value(), 1min);
 }
 
 }  // namespace

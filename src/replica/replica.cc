@@ -1,207 +1,558 @@
 #include "replica/replica.h"
 
-#include <utility>
+#include "replica/decide/attributes.h"
+#include "replica/format/marker.h"
+#include "replica/format/operation.h"
+#include "replica/log/old_format.h"
+#include "replica/resuming_body.h"
+#include "store/errors.h"
+#include "transfer/block_checksums.h"
 
-#include "base/described.h"
-
-namespace godwit::replica {
+namespace godwit::log {
 namespace {
 
-Task<void> save_marker_numbers(catalog::Catalog& catalog, LastMarker marker) {
-  auto step = [&marker](catalog::CatalogTables& /*tables*/, catalog::RowBatch& changes) {
-    changes.put(catalog::kMarkerNumbersKey, pack(marker.confirmed, marker.sent));
-    return Result<void>();
-  };
-  co_return co_await catalog.write(step, kv::Durability::now);
+using format::Location;
+
+/// Returns how long requests of the earlier processes can still change the store.
+Duration late_time(World& world, const Tail& tail, Duration window) {
+  if (!tail.is_closed()) return kInstallerHandoverTime + window;
+  if (tail.segments.empty()) return {};
+  // The closing process's clock may be ahead by any time, or behind by one window.
+  const WallTime late_until{Duration(tail.segments.back().late_until())};
+  return std::clamp<Duration>(late_until + window - world.wall_now(), {},
+                              kInstallerHandoverTime + window);
 }
 
-/// Makes a shared catalog hold the numbers of its store's marker, where the next owner finds them.
-Task<void> share_marker_numbers(const ReplicaCore& core, LastMarkers& markers) {
-  if (!core.options.is_shared) co_return Result<void>();
-  auto read = [](catalog::CatalogTables& /*tables*/, catalog::RowBatch& rows) {
-    return rows.get(catalog::kMarkerNumbersKey);
-  };
-  GODWIT_CO_TRY(const auto row, co_await core.catalog.write(read, kv::Durability::later));
-  LastMarker known;
-  if (row && !unpack(*row, known.confirmed, known.sent))
-    co_return fail(Code::corrupted, "the marker numbers in the catalog are malformed");
-  markers.keep_elsewhere(core.options.name, known,
-                         std::bind_front(save_marker_numbers, std::ref(core.catalog)));
-  co_return Result<void>();
+/// Opens an inline body, whose segment may not be in the store yet.
+Result<GetResult> open_bytes(const format::Body& body, std::string_view bytes,
+                             const std::optional<ByteRange>& range) {
+  transfer::BlockChecksums checksums;
+  checksums.update(as_bytes(bytes));
+  if (!body.block_checksums().empty() && checksums.encode() != body.block_checksums())
+    return no_such_object();
+  GODWIT_TRY(const ByteRange part, resolve_range({.range = range}, bytes.size()));
+  return GetResult{
+      .info = {.size = bytes.size()},
+      .body = std::make_unique<MemoryBody>(std::string(bytes.substr(part.offset, part.size)))};
 }
 
-/// Makes a catalog that was lost or restored on its own look like one of a restored `data_dir`.
-Task<void> distrust_if_replaced(const ReplicaCore& core, LastMarkers& markers) {
-  if (!core.catalog.was_replaced()) co_return Result<void>();
-  GODWIT_CO_CHECK(co_await markers.distrust(core.options.name));
-  auto step = [](catalog::CatalogTables& /*tables*/, catalog::RowBatch& changes) {
-    changes.erase(catalog::kReplacedKey);
-    return Result<void>();
-  };
-  co_return co_await core.catalog.write(step, kv::Durability::later);
+/// Holds MountPoint::name of the last opening. No key of the catalog starts with a capital.
+constexpr std::string_view kLastMount = "M";
+
+/// Returns the directory in which the catalog has last seen the store, or "" for a new store.
+Task<std::string> read_last_mount(const Context& context, Replica::Resources resources) {
+  Catalog catalog(context.world(), resources.database);
+  GODWIT_CO_TRY(const Catalog::Progress known, co_await catalog.progress(context));
+  if (!known.checkpoint || known.store != resources.store.identity().location) co_return "";
+  const auto read = [&resources] { return resources.database.get(kLastMount); };
+  GODWIT_CO_TRY(const auto saved, co_await run_blocking(context.world(), read));
+  co_return saved.value_or("");
 }
 
-/// Forgets the cut of a former target whose group no longer has a primary. The peers' feeds still
-/// have the held changes.
-Task<void> forget_cut_without_primary(ReplicaCore& core) {
-  const catalog::CutState& cut = core.catalog.self().cut;
-  if (core.roles.has_primary || !(cut.timeline || cut.is_torn)) co_return Result<void>();
-  auto step = [](catalog::CatalogTables& tables, catalog::RowBatch& /*changes*/) {
-    tables.set_cut({.is_recorded = false});
-    return Result<void>();
-  };
-  co_return co_await core.catalog.write(step, kv::Durability::now);
+std::unexpected<Error> not_mounted(const Store& store) {
+  return fail(
+      Error(Code::unavailable, store.identity().url + " is missing or points to another directory")
+          .with_hint("mount the disk or restore the directory, or else replace the store or start "
+                     "with a new data_dir"));
 }
 
-/// Adds to an outdated catalog what the objects under their own keys do not show.
-Task<void> recover_catalog(const Context& context, Importer& importer, SafetyCopies& copies,
-                           Holes& holes, Cuts& cuts) {
-  GODWIT_CO_CHECK(co_await cuts.import_record(context));
-  GODWIT_CO_CHECK(co_await importer.import_safety_copies(context, copies));
-  co_return co_await holes.import_records(context);
+/// Returns the store's marker. A store of the old format counts as one without a marker.
+Task<std::optional<Marker>> find_marker(const Context& context, Replica::Resources resources,
+                                        const ReplicaOptions& options) {
+  auto marker = co_await read_marker(context, resources.store);
+  if (marker || marker.error().code() != Code::unsupported) co_return marker;
+  const replica::MarkerNames names{options.group, options.store};
+  GODWIT_CO_CHECK(co_await check_old_store(context, resources.store, names));
+  co_return std::nullopt;
+}
+
+/// Calls `find_marker`, and pins the store to its present directory. Another directory than the
+/// last one needs a marker, because the empty mount point of an unmounted disk has none.
+Task<std::optional<Marker>> find_mounted_marker(const Context& context,
+                                                Replica::Resources resources,
+                                                const ReplicaOptions& options) {
+  MountPoint* const mount = resources.store.mount_point();
+  if (mount == nullptr) co_return co_await find_marker(context, resources, options);
+  GODWIT_CO_TRY(const std::string last, co_await read_last_mount(context, resources));
+  const Result<std::string> place = co_await mount->name(context);
+  if (!place && !last.empty() && place.error().code() == Code::unavailable)
+    co_return not_mounted(resources.store);
+  GODWIT_CO_CHECK(place);
+  mount->bind(*place);
+  GODWIT_CO_TRY(std::optional<Marker> marker, co_await find_marker(context, resources, options));
+  if (*place == last) co_return marker;
+  if (!marker && !last.empty()) {
+    mount->bind(last);
+    co_return not_mounted(resources.store);
+  }
+  kv::Batch batch;
+  batch.put(std::string(kLastMount), *place);
+  const auto write = [&] { return resources.database.write(batch, kv::Durability::now); };
+  GODWIT_CO_CHECK(co_await run_blocking(context.world(), write));
+  co_return marker;
 }
 
 }  // namespace
 
-Replica::Replica(World& world, const NodeResources& shared, std::unique_ptr<Store> store,
-                 ReplicaOptions options, std::unique_ptr<catalog::Catalog> catalog,
-                 const std::shared_ptr<KeptInMemory>& kept)
-    : LocalPeer(shared.roles, options.name, options.region,
-                with_kept_bodies(std::move(store), kept), std::move(catalog)),
-      core_{world,        LocalPeer::store(), LocalPeer::catalog(), policies(),
-            shared.roles, shared.clock,       shared.failures,      std::move(options)},
-      trust_(
-          core_, shared.markers,
-          [this](const Context& context, Remedy remedy) {
-            return scanner_.compare(context, remedy);
-          },
-          [this](const Context& context) {
-            return recover_catalog(context, importer_, safety_copies_, holes_, cuts_);
-          }),
-      keeper_(core_, fetcher_, kept),
-      intents_(core_, safety_copies_, keeper_, [this](const Context& context, const Held& held) {
-        return reconciler_.reconcile(context, held);
-      }) {
-  // Start the clock after every recorded version. `last`, the latest change, is a timestamp.
-  core_.clock.raise(HybridTime{core_.catalog.self().last});
+Replica::Replica(World& world, Resources resources, const ReplicaOptions& options, Marker marker)
+    : world_(world),
+      resources_(resources),
+      options_(options),
+      marker_(std::move(marker)),
+      background_(Context(world).with_cancel(stop_.token())),
+      objects_(resources.store, marker_.fencing),
+      catalog_(world, resources.database),
+      adoption_(world.executor()),
+      loops_(world.executor()) {}
+
+Task<std::unique_ptr<Replica>> Replica::open(const Context& context, Resources resources,
+                                             const ReplicaOptions& options) {
+  if (options.merged_stores != nullptr) resources.others = options.merged_stores;
+  Store& store = resources.store;
+  const Context first_request = context.with_timeout(options.patience);
+  GODWIT_CO_TRY(const std::optional<Marker> found,
+                co_await find_mounted_marker(first_request, resources, options));
+  replica::MarkerNames names{options.group, options.store};
+  if (!options.stored_group.empty())
+    names = {options.stored_group, found ? found->store : options.store};
+  const Marker marker =
+      found.value_or(Marker{names.group, names.store, best_fencing(store.capabilities())});
+  GODWIT_CO_CHECK(replica::check_marker_names(store, {marker.group, marker.store}, names));
+  if (marker.fencing == Fencing::seals && !store.capabilities().put_if_absent)
+    co_return fail(Code::unsupported, "the store's log needs conditional writes, which are off");
+
+  std::unique_ptr<Replica> replica(new Replica(context.world(), resources, options, marker));
+  GODWIT_CO_TRY(OpenedLog log, co_await open_log(context, replica->objects_, replica->catalog_,
+                                                 found.has_value(), resources.others));
+  replica->run_ = std::move(log.run);
+  GODWIT_CO_CHECK(co_await replica->assemble(context, log));
+  const Result<void> started = co_await replica->start(context, log, found.has_value());
+  if (started) co_return replica;
+  replica->stop_.cancel();
+  std::ignore = co_await replica->close(replica->background_);  // The first error explains more.
+  co_return fail(started.error());
 }
 
-Task<std::unique_ptr<Replica>> Replica::open(World& world, const NodeResources& shared,
-                                             std::unique_ptr<Store> store, ReplicaOptions options) {
-  GODWIT_CO_TRY(auto catalog,
-                co_await catalog::Catalog::open(world, shared.engine, options.directory));
-  auto replica =
-      std::unique_ptr<Replica>(new Replica(world, shared, std::move(store), std::move(options),
-                                           std::move(catalog), std::make_shared<KeptInMemory>()));
-  auto loaded = co_await share_marker_numbers(replica->core_, shared.markers);
-  if (loaded) loaded = co_await distrust_if_replaced(replica->core_, shared.markers);
-  if (loaded) loaded = co_await forget_cut_without_primary(replica->core_);
-  if (loaded) loaded = co_await replica->trust_.load();
-  if (loaded) loaded = co_await replica->intents_.load();
-  if (loaded) loaded = co_await replica->applier_.withdrawals().load();
-  if (loaded) loaded = co_await replica->scrubber_.load();
-  if (loaded) loaded = co_await replica->scanner_.load();
-  if (loaded) loaded = co_await replica->core_.policies.refresh(Context(world));
-  if (!loaded) {
-    replica->core_.report("close the replica", co_await replica->close());
-    co_return std::unexpected(std::move(loaded).error());
+/// Creates the parts, which do nothing yet.
+Task<void> Replica::assemble(const Context& context, const OpenedLog& log) {
+  Store& store = resources_.store;
+  const Duration window =
+      store.capabilities().no_late_writes ? Duration() : options_.installer.late_write_window;
+  const bool is_rewritten = log.origin == CatalogOrigin::ahead;
+  const Duration late =
+      is_rewritten ? kInstallerHandoverTime + window : late_time(world_, log.tail, window);
+  // A directory shows the last changes of a killed process before those are durable.
+  if (is_rewritten || !log.tail.is_closed()) GODWIT_CO_CHECK(co_await store.flush(context));
+  const auto review = [this](const Context& caller, const Finding& finding) {
+    return importer_->review(caller, finding);
+  };
+  const auto is_unconfirmed = [this](const std::string& key) {
+    return resources_.others != options_.merged_stores && journal_->unconfirmed().contains(key);
+  };
+  bodies_.emplace(world_, store, objects_, catalog_, run_->id());
+  bodies_->ignore_runs_before(log.remainder.notes.first_known_run());
+  installer_.emplace(world_,
+                     Installer::Parts{store, *run_, catalog_, *bodies_, resources_.failures, review,
+                                      resources_.others, is_unconfirmed},
+                     options_.installer, world_.mono_now() + late);
+  stager_.emplace(world_, Stager::Parts{store, *run_, catalog_, *bodies_, *installer_},
+                  options_.max_inline_size);
+  // The catalog counts as complete only with the locations of all bodies.
+  GODWIT_CO_CHECK(co_await find_new_spares(context, log.tail.checkpoint.first_unlisted_spare()));
+  if (!is_rewritten)
+    GODWIT_CO_CHECK(co_await catalog_.set_checkpoint(context, log.tail.checkpoint));
+
+  journal_.emplace(
+      Journal::Parts{*run_, catalog_, *bodies_, *installer_, [this] { checkpointer_->notify(); }});
+  GODWIT_CO_CHECK(co_await journal_->start(context, log.remainder));
+  sequencer_.emplace(
+      world_, Sequencer::Parts{*run_, catalog_, *journal_},
+      Sequencer::Options{options_.keeps_versions, resources_.others != options_.merged_stores,
+                         options_.amend});
+  importer_.emplace(
+      world_,
+      Importer::Parts{store, catalog_, *journal_, *sequencer_, *installer_, resources_.others},
+      Importer::Options{marker_.group, options_.store, options_.installer.has_other_writers,
+                        options_.installer.submits_changes, options_.on_delete});
+  checkpointer_.emplace(
+      world_,
+      Checkpointer::Parts{objects_, *run_, catalog_, *bodies_, *journal_, resources_.failures}, log,
+      options_.segments_per_checkpoint);
+  co_return Result<void>();
+}
+
+Task<void> Replica::start(const Context& context, const OpenedLog& log, bool has_marker) {
+  GODWIT_CO_TRY(const std::vector<Location> pending, co_await catalog_.pending(context));
+  for (const Location& body : pending) installer_->inherit(body.key());
+  loops_.spawn(discard_late_spares(log.tail.checkpoint.first_unlisted_spare()));
+  // Only a listing finds the bodies that were staged under their names, and never got an entry.
+  if (installer_->late_until() > world_.mono_now() || journal_->notes().needs_scan())
+    GODWIT_CO_CHECK(request_scan());
+  if (log.origin == CatalogOrigin::ahead) {
+    GODWIT_CO_CHECK(co_await rewrite_log(context));
+  } else if (!has_marker) {
+    GODWIT_CO_CHECK(co_await write_marker(context, resources_.store, marker_));
   }
-  const std::optional<LastComparison>& last = replica->trust_.last_comparison();
-  if (last && last->extra > 0) replica->importer_.skip_unmanaged();
-  co_return replica;
+  loops_.spawn(journal_->run(background_));
+  resources_.failures.report({"keep a reserve", resources_.store.identity().url},
+                             co_await objects_.keep_reserve(context, options_.reserve_size));
+  loops_.spawn(installer_->run(background_));
+  loops_.spawn(checkpointer_->run(background_));
+  co_return Result<void>();
 }
 
-Task<void> Replica::close() {
-  co_await reconciler_.stop();
-  const Context brief = Context(core_.world).with_timeout(std::chrono::seconds(1));
-  if (trust_.is_open()) core_.report("record the last cut", co_await cuts_.record(brief));
-  auto closed = co_await core_.catalog.close();
-  auto store_closed = co_await core_.store.close();
-  co_return closed ? store_closed : closed;
+Task<void> Replica::lead(const Context& context, const Epoch& epoch, Sequencer::Listener listener) {
+  GODWIT_CO_CHECK(co_await importer_->start(context));
+  sequencer_->begin_epoch(epoch, std::move(listener));
+  resignation_ = CancelSource(stop_.token());
+  adoption_.spawn(finish_adoption(background_.with_cancel(resignation_.token())));
+  co_return Result<void>();
 }
 
-Task<catalog::FeedEntry> Replica::read_resolved_key(const Context& context,
-                                                    const std::string& key) {
-  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
-  GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
-  co_return co_await core_.catalog.read_key(context, key);
+Task<void> Replica::lead_alone(const Context& context) {
+  if (journal_->unapplied() > 0) {
+    co_return fail(Error(Code::precondition_failed, "the store lacks the data of its last writes")
+                       .with_hint("fail over to this store before removing the other stores"));
+  }
+  const std::uint64_t last = std::max(journal_->received().end().epoch.number,
+                                      journal_->notes().promised().epoch_number());
+  const Epoch epoch{std::max(last + 1, run_->id().generation), run_->id().id};
+  journal_->commit(Journal::kEverything);
+  co_return co_await lead(context, epoch, nullptr);
 }
 
-Task<catalog::FeedPage> Replica::read_cut(const Context& context, const CutRequest& request) {
-  const std::uint32_t epoch = core_.roles.epoch;
-  const bool has_state = !is_target() && trust_.is_known();
-  if (has_state) GODWIT_CO_CHECK(co_await intents_.resolve_unrecorded(context));
-  GODWIT_CO_TRY(catalog::FeedPage page, co_await keeper_.read(context, request));
-  if (!has_state || epoch != core_.roles.epoch) page.timeline.reset();
-  if (page.timeline) page.timeline->epoch = epoch;
-  page.cut_followers = core_.roles.cut_followers;
-  co_return page;
+asio::awaitable<void> Replica::resign() {
+  sequencer_->end_epoch();
+  resignation_.cancel();
+  co_await adoption_.join();
+  importer_->stop();
 }
 
-Task<LastCut> Replica::last_cut(const Context& context, std::uint32_t epoch) {
-  if (core_.roles.epoch < epoch)
-    co_return fail(Code::unavailable, name() + " has not learned of the new primary");
-  GODWIT_CO_CHECK(co_await cuts_.finish(context));
-  const catalog::CutState& cut = cuts_.state();
-  const bool is_complete = !cut.is_torn && (has_synced() || trust_.is_renewed());
-  co_return LastCut{cut.timeline, !cut.timeline && is_complete};
+asio::awaitable<void> Replica::finish_adoption(Context context) {
+  while (importer_->is_adopting()) {
+    const Result<void> adopted = co_await importer_->adopt(context);
+    resources_.failures.record({"adopt the objects", resources_.store.identity().url}, adopted);
+    if (adopted) continue;
+    if (!co_await context.sleep(std::chrono::seconds(1))) break;
+  }
 }
 
-Task<void> Replica::run_maintenance(const Context& context) {
-  fetcher_.kept_bodies().expire(core_.world.mono_now());
-  fetcher_.recent_bodies().expire(core_.world.mono_now());
-  Result<void> collected;
-  // An automatic replay needs the tombstones of its keys.
-  if (is_target() || !applier_.set_aside_writes().awaits_replay())
-    collected = co_await tombstones_.collect(context);
-  (void)co_await trust_.begin_to_vote();  // join quorums if caught up; else `status` says why not
-  // Change nothing while the catalog may be outdated, or after another process has taken over.
-  if (!trust_.is_open()) co_return collected;
-  const Context bounded = context.with_timeout(core_.options.probe_timeout);
-  core_.report("record the last cut", co_await cuts_.maintain(bounded));
-  core_.report("delete the bodies that were kept for cuts", co_await keeper_.release(bounded));
-  GODWIT_CO_CHECK(co_await intents_.resolve_all(context));
-  co_return collected;
+Task<void> Replica::rewrite_log(const Context& context) {
+  GODWIT_CO_CHECK(request_scan());
+  GODWIT_CO_CHECK(co_await checkpointer_->rewrite_log(context));
+  GODWIT_CO_CHECK(co_await write_marker(context, resources_.store, marker_));
+  if (resources_.others != nullptr) GODWIT_CO_CHECK(co_await suspect_spares(context));
+  has_lost_log_ = false;
+  co_return Result<void>();
 }
 
-ReplicaStatus Replica::status() const {
-  return {.pending = core_.catalog.pending(),
-          .in_doubt = intents_.in_doubt_count(),
-          .unsettled = intents_.unsettled_count(),
-          .put_back = installer_.put_back(),
-          .restored = installer_.restored(),
-          .archived = fetcher_.archived(),
-          .external = importer_.throttle(),
-          .lost = core_.lost,
-          .refusal = trust_.refusal(),
-          .last_comparison = trust_.last_comparison(),
-          .omissions = scanner_.omissions()};
+Result<void> Replica::request_scan() {
+  strays_until_ = std::max(world_.mono_now(), installer_->late_until());
+  next_scan_ = {};
+  scan_pause_ = {};
+  format::Notes change;
+  change.set_needs_scan(true);
+  if (!journal_->notes().needs_scan()) GODWIT_CHECK(journal_->note(change));
+  return {};
 }
 
-Readiness Replica::readiness() const {
-  // A store that was scanned as a target has only counted the objects of other programs. A store
-  // that loses its marker object is served as known, even if its first scan never ended.
-  const bool has_ended_a_scan = self().is_complete || trust_.last_comparison();
-  const bool is_new = self().stage == SyncStage::copying && !trust_.copy() && !trust_.is_renewed();
-  return {.is_known = trust_.is_known(),
-          .is_scanned = has_ended_a_scan && trust_.is_known() && !trust_.lacks_objects() &&
-                        !importer_.awaits_import(),
-          .is_in_first_scan = is_new && is_target() && trust_.is_open() && !trust_.is_known(),
-          .has_records = scanner_.has_scanned_system_records(),
-          .is_rebuilding = trust_.is_renewed(),
-          .is_refilling = !trust_.incomplete().empty(),
-          .lacks_objects = trust_.lacks_objects(),
-          .surveys = trust_.surveys_on_marker_loss(),
-          .has_checked_marker = trust_.has_checked_marker(),
-          .may_be_probed = (trust_.is_known() || trust_.has_checked_marker()) && !trust_.refusal(),
-          .has_failed = trust_.has_failed().cancelled(),
-          .needs_scan = importer_.needs_scan(),
-          .knows_unmanaged = importer_.knows_unmanaged()};
+// A short process must not leave the scan to its successors, so one scan precedes the late
+// requests.
+bool Replica::is_scan_due() const {
+  return journal_->notes().needs_scan() && world_.mono_now() >= next_scan_;
 }
 
-Task<void> Replica::until(const Context& context, Ready state) {
-  if (state == Ready::open) return trust_.until_open(context);
-  return state == Ready::known ? trust_.until_known(context) : trust_.until_surveyed(context);
+void Replica::postpone_scan() {
+  scan_pause_ =
+      std::clamp<Duration>(2 * scan_pause_, std::chrono::seconds(1), std::chrono::hours(24));
+  next_scan_ = world_.mono_now() + scan_pause_;
 }
 
-}  // namespace godwit::replica
+Task<void> Replica::finish_scan(const Context& context, MonoTime begun) {
+  next_scan_ = strays_until_;
+  if (begun < strays_until_) co_return Result<void>();
+  GODWIT_CO_CHECK(co_await sweep_spares(context));
+  format::Notes change;
+  change.set_needs_scan(false);
+  if (begun >= strays_until_) GODWIT_CO_CHECK(journal_->note(change));
+  co_return Result<void>();
+}
+
+/// Has the installer check that each spare still exists, and fetch the others from another store.
+Task<void> Replica::suspect_spares(const Context& context) {
+  for (std::string cursor;;) {
+    GODWIT_CO_TRY(const format::Block block, co_await catalog_.dump(context, cursor));
+    if (block.rows().empty() && block.locations().empty()) co_return Result<void>();
+    for (const Location& body : block.locations()) {
+      if (body.spare_case() != Location::SPARE_NOT_SET) installer_->suspect(body);
+    }
+  }
+}
+
+Task<void> Replica::check_store(const Context& context, Duration timeout) {
+  // Giving up a target costs less than a failover.
+  const Duration patience = sequencer_->is_leading() ? timeout : timeout / 2;
+  if (run_->is_hung(patience))
+    co_return fail(Code::timed_out, "the store does not complete its writes");
+  // Only a segment can distinguish a slow upload from a store whose writes hang.
+  if (uploads_ > 0 && resources_.others != nullptr && world_.mono_now() >= next_probe_) {
+    next_probe_ = world_.mono_now() + timeout;
+    GODWIT_CO_CHECK(journal_->note({}));
+  }
+  // A hung read must not hide that a write is overdue.
+  const Context limited = context.with_timeout(run_->is_hung({}) ? patience : timeout);
+  GODWIT_CO_TRY(const bool is_intact, co_await run_->is_intact(limited));
+  has_lost_log_ |= !is_intact || checkpointer_->has_lost_objects();
+  if (has_lost_log_) GODWIT_CO_CHECK(co_await rewrite_log(context));
+  if (const Error* const fault = journal_->fault())
+    co_return fail(Error(*fault).with(Outcome::not_applied));
+  co_return Result<void>();
+}
+
+/// Gives each body its newest spare, and discards the other spares that the checkpoint lacks.
+Task<void> Replica::find_new_spares(const Context& context, const std::string& first) {
+  const Bodies::SpareVisitor adopt = [&](const std::string& name,
+                                         const std::string& id) -> Task<void> {
+    GODWIT_CO_TRY(std::optional<Location> body, co_await catalog_.locate(context, id));
+    std::string needless = name;
+    // A segment is safer than a spare, whose delete may be on its way.
+    if (body && !body->has_spare_segment() && body->spare_object() <= name) {
+      needless = body->spare_object() == name ? "" : body->spare_object();
+      body->set_spare_object(name);
+      body->set_is_pending(true);
+      GODWIT_CO_CHECK(co_await catalog_.relocate(context, {&*body, 1}));
+      installer_->doubt(body->key());
+    }
+    if (!needless.empty()) installer_->discard(std::move(needless), installer_->late_until());
+    co_return Result<void>();
+  };
+  co_return co_await bodies_->visit_spares(context, first, adopt);
+}
+
+/// Deletes the spares that the late requests of earlier processes have written.
+asio::awaitable<void> Replica::discard_late_spares(std::string first) {
+  const MonoTime late_until = installer_->late_until();
+  if (late_until <= world_.mono_now()) co_return;
+  // A checkpoint must not hide these spares from the next process before the sweep.
+  const std::string mark =
+      first.empty() ? std::string(kSpareKeys) : first.substr(0, kSpareStemSize);
+  bodies_->mark_unrecorded(mark);
+  if (!co_await background_.sleep(late_until - world_.mono_now())) co_return;
+  const Result<void> discarded = co_await sweep_spares(background_, first);
+  resources_.failures.report({"delete replaced data", resources_.store.identity().url}, discarded);
+  if (discarded) bodies_->mark_recorded(mark);
+}
+
+Task<void> Replica::sweep_spares(const Context& context, const std::string& first) {
+  const Bodies::SpareVisitor sweep = [&](const std::string& name,
+                                         const std::string& id) -> Task<void> {
+    GODWIT_CO_TRY(const auto body, co_await catalog_.locate(context, id));
+    if (!body || body->spare_object() != name) installer_->discard(name);
+    co_return Result<void>();
+  };
+  co_return co_await bodies_->visit_spares(context, first, sweep);
+}
+
+Task<StagedBody> Replica::stage(const Context& context, const Destination& to,
+                                transfer::PrefetchedBody& bytes) {
+  GODWIT_CO_CHECK(run_->admit());
+  if (objects_.has_spent_reserve()) {
+    // New data must not take the room that deletes need.
+    auto kept = co_await objects_.keep_reserve(context, options_.reserve_size);
+    if (!kept) co_return fail(std::move(kept).error().with(Outcome::not_applied));
+  }
+  // The backlog of an initial sync is no sign of overload.
+  if (installer_->backlog() > options_.max_backlog && !journal_->notes().is_filling()) {
+    auto waited = co_await installer_->wait_for_backlog(context, options_.max_backlog);
+    if (!waited) co_return fail(std::move(waited).error().with(Outcome::not_applied));
+  }
+  if (uploads_++ == 0) next_probe_ = world_.mono_now() + std::chrono::milliseconds(500);
+  Result<StagedBody> staged = co_await stager_->stage(context, to, bytes);
+  --uploads_;
+  co_return staged;
+}
+
+Task<void> Replica::write(const Context& context, Decision decision,
+                          std::vector<StagedBody> bodies) {
+  return sequencer_->write(context, std::move(decision), std::move(bodies));
+}
+
+Result<void> Replica::check_readable() const {
+  if (!run_->error()) return {};
+  return fail(Error(Code::unavailable, run_->error()->message()).caused_by(*run_->error()));
+}
+
+Task<bool> Replica::is_free(const Context& context) {
+  return is_log_closed(context, objects_, catalog_);
+}
+
+/// A replay cannot know which bodies an earlier process has put under their names.
+bool Replica::may_have(const Location& body) const {
+  return !body.is_missing() || installer_->is_in_doubt(body.key());
+}
+
+Task<Replica::Object> Replica::get(const Context& context, RowFinder find,
+                                   std::optional<ByteRange> range, BodyReader preferred) {
+  const Access open = [&](const format::Row& row, const Location& body) -> Task<GetResult> {
+    GODWIT_CO_CHECK(resolve_range({.range = range}, body.size()));
+    if (preferred) {
+      if (auto object = co_await preferred(row.body())) co_return object;
+    }
+    Result<GetResult> own = no_such_object();
+    if (may_have(body)) own = co_await bodies_->open(context, row.body(), body, range);
+    if (!own && is_damage(store(), own.error())) installer_->repair(body);
+    if (own && is_verified_before_release(row.body())) {
+      const ByteRange whole{0, body.size()};
+      own->body = std::make_unique<ResumingBody>(
+          std::move(own->body), resolve_range({.range = range}, body.size()).value_or(whole),
+          std::bind_front(&Replica::resume, this, context, row.body(), body));
+    }
+    co_return co_await or_elsewhere(context, std::move(own), row, body, range);
+  };
+  GODWIT_CO_TRY(Object object, co_await read(context, std::move(find), open));
+  if (object.row.has_body()) co_return object;
+  const std::string& value = object.row.value();
+  GODWIT_CO_TRY(const ByteRange part, resolve_range({.range = range}, value.size()));
+  object.content.body = std::make_unique<MemoryBody>(value.substr(part.offset, part.size));
+  co_return object;
+}
+
+/// Opens the `rest` of a read that has met `damage`, at another store.
+Task<GetResult> Replica::resume(Context context, format::Body content, Location body,
+                                ByteRange rest, Error damage) {
+  if (is_damage(store(), damage)) installer_->repair(body);
+  if (resources_.others == nullptr) co_return fail(std::move(damage));
+  world_.mark("a read continues at another store");
+  Result<GetResult> other = co_await resources_.others->open(context, content, rest);
+  co_return other ? std::move(other) : fail(std::move(damage));
+}
+
+Task<Replica::Object> Replica::head(const Context& context, RowFinder find) {
+  const Access describe = [&](const format::Row& row, const Location& body) -> Task<GetResult> {
+    if (row.body().adopted_etag().empty()) co_return GetResult();
+    Result<ObjectInfo> stored = co_await bodies_->head(context, body);
+    if (stored) co_return GetResult{*std::move(stored)};
+    co_return co_await or_elsewhere(context, fail(std::move(stored).error()), row, body, {});
+  };
+  co_return co_await read(context, std::move(find), describe);
+}
+
+/// Replaces the failure `own` by another store's copy. A body that has vanished is left to `read`,
+/// because another program may have replaced the object.
+Task<GetResult> Replica::or_elsewhere(const Context& context, Result<GetResult> own,
+                                      const format::Row& row, const Location& body,
+                                      std::optional<ByteRange> range) {
+  const bool has_vanished = replica::is_not_found(own) && has_place(body);
+  const auto record = [&] {
+    resources_.failures.record({"read objects", resources_.store.identity().url}, own);
+  };
+  if (own && std::exchange(has_failed_read_, false)) record();
+  if (own || has_vanished || resources_.others == nullptr) co_return own;
+  Result<GetResult> other = co_await resources_.others->open(context, row.body(), range);
+  // The client notices nothing, so only the status can show this failure.
+  if (other && !replica::is_not_found(own) && !is_unmet_condition(own.error())) {
+    has_failed_read_ = true;
+    record();
+  }
+  co_return other || replica::is_not_found(own) ? std::move(other) : std::move(own);
+}
+
+Task<GetResult> Replica::open_body(const Context& context, const format::Body& body,
+                                   const std::optional<ByteRange>& range, OnDamage on_damage) {
+  for (std::string missing_at;;) {
+    std::optional<Location> location;
+    if (const StagedBody* const staged = journal_->bodies().find_staged(body.id())) {
+      if (!staged->inline_bytes.empty()) co_return open_bytes(body, staged->inline_bytes, range);
+      location = staged->location;
+    } else {
+      GODWIT_CO_TRY(location, co_await catalog_.locate(context, body.id()));
+    }
+    if (!location && !body.parts().empty()) {  // The upload's completion is not applied yet.
+      location.emplace().set_size(body.size());
+      *location->mutable_spare_parts()->mutable_parts() = body.parts();
+    }
+    if (!location || !may_have(*location)) co_return no_such_object();
+    const std::string state = location->SerializeAsString();
+    if (std::exchange(missing_at, state) == state) co_return no_such_object();
+    Result<GetResult> object = co_await bodies_->open(context, body, *location, range);
+    if (replica::is_not_found(object)) continue;
+    if (on_damage == OnDamage::only_fail) co_return object;
+    // The reader has the other stores, but only this one can repair its copy.
+    const auto repair = [this, damaged = *location](ByteRange, Error damage) -> Task<GetResult> {
+      if (is_damage(store(), damage)) installer_->repair(damaged);
+      co_return fail(std::move(damage));
+    };
+    if (!object && is_damage(store(), object.error())) installer_->repair(*location);
+    // A service checks its own disks, and would bill the further entry.
+    const bool learns = store().capabilities().no_late_writes && options_.merged_stores == nullptr;
+    if (object && !range && learns)
+      object->body = importer_->checksums().observe(location->key(), body, std::move(object->body));
+    if (object) {
+      object->body = std::make_unique<ResumingBody>(
+          std::move(object->body), ByteRange{0, std::numeric_limits<Bytes>::max()}, repair);
+    }
+    co_return object;
+  }
+}
+
+// The installer records a new spare before it reuses a name, and a write replaces the row before
+// its body goes. If a body is not in its place although the catalog has not changed, then another
+// program has changed the store.
+Task<Replica::Object> Replica::read(const Context& context, RowFinder find, Access access) {
+  GODWIT_CO_CHECK(check_readable());
+  std::optional<Location> body;
+  const auto find_with_body = [&](const CatalogRows& rows) -> Result<OptionalRow> {
+    GODWIT_TRY(OptionalRow row, find(rows));
+    if (!row || !row->has_body()) return row;
+    GODWIT_TRY(body, rows.locate(row->body().id()));
+    return row;
+  };
+  std::string missing_at;
+  for (bool has_inspected = false;;) {
+    GODWIT_CO_TRY(OptionalRow row, co_await catalog_.read(context, find_with_body));
+    if (!row || row->attributes().is_delete_marker()) co_return no_such_object();
+    Result<GetResult> content = GetResult();
+    if (row->has_body() && !body) content = no_such_object();
+    if (row->has_body() && body) content = co_await access(*row, *body);
+    if (content) {
+      Metadata stored = std::exchange(content->info, info_of(*row)).metadata;
+      erase_own_metadata(stored);
+      if (!row->body().adopted_etag().empty()) content->info.metadata = std::move(stored);
+      co_return Object{*std::move(row), *std::move(content)};
+    }
+    if (content.error().code() != Code::not_found && !is_unmet_condition(content.error()))
+      co_return fail(blame_store(std::move(content).error()));
+    const std::string state = body ? body->SerializeAsString() : row->body().id();
+    if (std::exchange(missing_at, state) != state) {
+      has_inspected = false;
+    } else if (!std::exchange(has_inspected, true)) {
+      if (body && resources_.others != nullptr) installer_->suspect(*body);
+      GODWIT_CO_CHECK(co_await installer_->wait_until_installed(context, owner_of(*row)));
+      GODWIT_CO_CHECK(co_await installer_->inspect(context, owner_of(*row)));
+    } else {
+      co_return fail(lost_body().at(location_of(resources_.store, "get", row->key())));
+    }
+  }
+}
+
+Task<void> Replica::close(const Context& context) {
+  Result<void> finished = co_await sequencer_->drain(context);
+  if (finished) finished = co_await installer_->wait_until_idle(context);
+  if (finished) {
+    // The next process would examine every key that has been written since the last checkpoint.
+    resources_.failures.report(
+        {"write a checkpoint", resources_.store.identity().url},
+        co_await checkpointer_->write_if_due(context, {.segments = 8, .bytes = kMiB}));
+  }
+  stop_.cancel();
+  co_await resign();
+  co_await loops_.join();
+  const Duration late = installer_->late_until() - world_.mono_now();
+  // Only this catalog may know the names that a late request can still write.
+  if (late > Duration()) std::ignore = request_scan();  // `close` returns any error.
+  const WallTime late_until = late > Duration() ? world_.wall_now() + late : WallTime();
+  const Result<void> closed = co_await run_->close(late_until);
+  co_return finished ? closed : finished;
+}
+
+}  // namespace godwit::log

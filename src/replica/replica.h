@@ -1,200 +1,185 @@
 #pragma once
 
 #include <memory>
-#include <optional>
-#include <set>
-#include <string>
-#include <vector>
 
-#include "replica/cut/cuts.h"
-#include "replica/read/reader.h"
-#include "replica/state/local_peer.h"
-#include "replica/upkeep/hole_filler.h"
-#include "replica/upkeep/scanner.h"
-#include "replica/upkeep/scrubber.h"
-#include "replica/upkeep/tombstone_collector.h"
-#include "replica/write/writer.h"
+#include "replica/checkpointer.h"
+#include "replica/importer.h"
+#include "replica/stager.h"
 
-namespace godwit::replica {
+// One store with its log, its catalog and its installer.
+//
+// A write calls `stage` for its body, and then `write` with a decision. The entry is durable in the
+// log before the catalog shows it, and nothing is destroyed before that. The installer then moves
+// the body to the key's name. `get` finds the body wherever it is.
+//
+// A replica decides writes only between `lead` and `resign`. Otherwise it is a target, and its
+// journal receives the primary's entries.
+namespace godwit::log {
 
-/// What Replica::until waits for. See the functions of StoreTrust with these names.
-enum class Ready : std::uint8_t { open, known, surveyed };
-
-/// How far a replica's store and catalog are known to agree.
-struct Readiness {
-  bool is_known = false;    ///< the catalog knows the store's contents
-  bool is_scanned = false;  ///< the change feed lists every object that the store contributes
-  /// A new target's existing objects are being scanned. A store that was restored, or whose
-  /// catalog was lost, is not new.
-  bool is_in_first_scan = false;
-  bool has_records = false;    ///< this process has scanned the store's system records
-  bool is_rebuilding = false;  ///< the catalog was lost or outdated, and is compared with the store
-  bool is_refilling = false;   ///< the store may have been emptied or restored from a backup
-  bool lacks_objects = false;  ///< the store's own listing is incomplete for that reason
-  bool surveys = false;        ///< see StoreTrust::surveys_on_marker_loss
-  bool has_checked_marker = false;  ///< see StoreTrust
-  bool may_be_probed = false;       ///< the store is known to belong to this group and process
-  bool has_failed = false;          ///< a request has failed since the last health check began
-  bool needs_scan = false;          ///< see Importer
-  bool knows_unmanaged = false;     ///< see Importer
+struct ReplicaOptions {
+  std::string group;
+  std::string store;
+  std::string region = {};
+  bool keeps_versions = false;
+  InstallerOptions installer = {};
+  Importer::DeletePolicy on_delete = [] { return ExternalChange::kept; };
+  Bytes max_inline_size = 64 * kKiB;
+  std::optional<std::size_t> segments_per_checkpoint = {};
+  Bytes reserve_size = kMiB;  ///< see LogObjects::keep_reserve
+  /// Writes wait while more keys than this are not installed.
+  std::size_t max_backlog = 10'000;
+  /// An opening fails if the store has not returned its marker in this time.
+  Duration patience = std::chrono::minutes(1);
+  // A store that keeps its own log, and merges the changes of other stores, has these two fields.
+  OtherStores* merged_stores = nullptr;  ///< supply bodies; must outlive the replica
+  Decision amend = {};                   ///< see Sequencer::Options
+  /// If not empty, another program has given the group this name, and may have named the stores.
+  std::string stored_group = {};
 };
 
-/// What to do about an object that another program has deleted from the store.
-enum class Removal : std::uint8_t { undo, accept };
+/// Selects the row to read. Must be pure: it may run twice, on any thread.
+using RowFinder = std::function<Result<OptionalRow>(const Rows&)>;
+/// Opens the body of a row, or a range of that body, at some store.
+using BodyReader = std::function<Task<GetResult>(const format::Body&)>;
 
-/// A store together with its catalog (key index). Accepts writes, serves reads, and applies peers'
-/// changes. This class is a facade that owns the components, which README.md lists.
-///
-/// The store knows nothing about versions, and its responses can be lost. Four rules keep the
-/// replica correct (tests/model/replica.py):
-/// 1. The catalog durably records an intent before a write is sent to the store (IntentLog).
-/// 2. A key with an in-doubt write accepts another write only once the outcome is known, or the
-///    write is abandoned and can be undone if it arrives late (IntentLog, ExposedKeys).
-/// 3. Every response of the store is checked against the catalog, and mismatches are reconciled
-///    before the response is used (Reconciler).
-/// 4. A write that is sent twice may be applied twice, so no lower layer retries a write silently.
-///
-/// For all calls, including those of the components:
-/// Errors: store and catalog errors; unavailable if an in-doubt write cannot be abandoned.
-/// Thread safety: engine executor only; calls may run concurrently.
-class Replica final : public LocalPeer {
+/// Errors of all calls: those of the store, the catalog and the context. Once another process has
+/// opened the store, every write fails. Thread safety: engine executor only; calls may run
+/// concurrently.
+class Replica {
  public:
-  /// Opens the catalog without contacting the store. The replica is unavailable until
-  /// StoreTrust::verify has succeeded once.
-  [[nodiscard]] static Task<std::unique_ptr<Replica>> open(World& world,
-                                                           const NodeResources& shared,
-                                                           std::unique_ptr<Store> store,
-                                                           ReplicaOptions options);
-  Replica(Replica&&) = delete;
-  /// Sets the other replicas of the group, which must stay alive as long as this replica.
-  void set_peers(std::vector<Peer*> peers) { core_.peers = std::move(peers); }
-  /// Stops background tasks. The tasks use peers, so stop all replicas before closing any.
-  [[nodiscard]] asio::awaitable<void> stop() { return reconciler_.stop(); }
-  /// Closes the catalog and the store. REQUIRES: no call is in flight, and none follows.
-  [[nodiscard]] Task<void> close();
+  /// Everything outlives the replica.
+  struct Resources {
+    Store& store;
+    kv::Database& database;  ///< may be empty or outdated
+    FailureLog& failures;
+    OtherStores* others = nullptr;  ///< null in a group of one store
+  };
 
-  // Client operations, documented in Writer and Reader.
+  /// Displaces any other process, and brings the catalog to the end of the log. Costs no request
+  /// per object. Errors: those of `read_marker` and `open_log`; precondition_failed for a store of
+  /// another group.
+  [[nodiscard]] static Task<std::unique_ptr<Replica>> open(const Context& context,
+                                                           Resources resources,
+                                                           const ReplicaOptions& options);
 
-  [[nodiscard]] Task<Written> apply(const Context& context, const ClientWrite& write,
-                                    const Replication& replication) {
-    return writer_.apply(context, write, replication);
-  }
-  [[nodiscard]] Task<ReadResult> get(const Context& context, const std::string& key,
-                                     const GetOptions& options,
-                                     IfDamaged action = IfDamaged::read_elsewhere) {
-    return reader_.get(context, key, options, action);
-  }
-  [[nodiscard]] Task<Head> head(const Context& context, const std::string& key) {
-    return reader_.head(context, key);
-  }
-  /// Creates a listing, which must not outlive this replica. See Scanner::list.
-  [[nodiscard]] std::unique_ptr<Listing> list(const ListOptions& range) {
-    return scanner_.list(range);
-  }
-  /// Returns the key's versions, once the outcome of any earlier write of the key is known.
-  [[nodiscard]] Task<catalog::FeedEntry> read_resolved_key(const Context& context,
-                                                           const std::string& key);
+  /// Makes this store the primary, which also adopts the store's objects if no primary has done so.
+  /// The caller commits the entries in the journal. REQUIRES: as for Sequencer::begin_epoch.
+  [[nodiscard]] Task<void> lead(const Context& context, const Epoch& epoch,
+                                Sequencer::Listener listener);
+  /// Begins the next epoch of a store that has no targets.
+  [[nodiscard]] Task<void> lead_alone(const Context& context);
+  /// Ends the epoch, if any. The writes that await their commit fail.
+  [[nodiscard]] asio::awaitable<void> resign();
 
-  // Making store and catalog agree, documented in Scanner and Reconciler.
+  /// Returns the ID for a new body of `key`.
+  [[nodiscard]] std::string new_id(const std::string& key) const {
+    return new_body_id(world_, marker_.group, key);
+  }
+  /// Calls Stager::stage, once the installer has caught up.
+  [[nodiscard]] Task<StagedBody> stage(const Context& context, const Destination& to,
+                                       transfer::PrefetchedBody& bytes);
+  /// Calls Sequencer::write.
+  [[nodiscard]] Task<void> write(const Context& context, Decision decision,
+                                 std::vector<StagedBody> bodies = {});
 
-  [[nodiscard]] Task<ScanReport> scan(const Context& context, ComparedBy by = ComparedBy::scan,
-                                      const ScanWatch* watch = nullptr) {
-    return scanner_.scan(context, by, watch);
-  }
-  [[nodiscard]] Task<std::string> reconcile_some(const Context& context, const std::string& prefix,
-                                                 const std::string& after) {
-    return scanner_.reconcile_some(context, prefix, after);
-  }
-  [[nodiscard]] Task<void> reconcile(const Context& context, const std::string& key) {
-    return reconciler_.reconcile(context, key);
-  }
-  [[nodiscard]] Task<ExternalChange> import_change(const Context& context, const std::string& key,
-                                                   const ChangeHint& hint) {
-    return reconciler_.import_change(context, key, hint);
-  }
-  [[nodiscard]] Task<void> resolve_removal(const Context& context, const std::string& key,
-                                           Removal action) {
-    return action == Removal::undo ? reconciler_.undo_removal(context, key)
-                                   : reconciler_.accept_removal(context, key);
-  }
-  [[nodiscard]] Task<void> repair_object(const Context& context, const std::string& key,
-                                         Peer& source) {
-    return reconciler_.repair_object(context, key, source);
-  }
+  /// Fails with unavailable once another process is known to have the store.
+  [[nodiscard]] Result<void> check_readable() const;
+  /// Returns true if the last process that has opened the store has also closed it.
+  [[nodiscard]] Task<bool> is_free(const Context& context);
+  /// Returns true if the store was opened as the only one of its group.
+  [[nodiscard]] bool is_alone() const { return resources_.others == nullptr; }
 
-  // The components that a task of the group drives. They live as long as this replica.
+  struct Object {
+    format::Row row;
+    GetResult content;  ///< Its body fails with corrupted instead of returning a damaged block.
+  };
+  /// Opens a version or a record. The body comes from `preferred` if that succeeds, and from
+  /// another store if this one fails. Errors: not_found if the row is absent or a delete marker;
+  /// corrupted if the body is lost; invalid_argument for a range outside the body.
+  [[nodiscard]] Task<Object> get(const Context& context, RowFinder find,
+                                 std::optional<ByteRange> range = {}, BodyReader preferred = {});
+  enum class OnDamage : std::uint8_t { repair, only_fail };
+  /// Opens this store's copy of a body, even before the body's entry is applied.
+  /// Errors: not_found if the store does not have the body; corrupted.
+  [[nodiscard]] Task<GetResult> open_body(const Context& context, const format::Body& body,
+                                          const std::optional<ByteRange>& range,
+                                          OnDamage on_damage = OnDamage::repair);
+  /// Like `get`, without the body. Makes a request only for another program's object.
+  [[nodiscard]] Task<Object> head(const Context& context, RowFinder find);
 
-  [[nodiscard]] StoreTrust& trust() { return trust_; }
-  [[nodiscard]] Applier& applier() { return applier_; }
-  [[nodiscard]] Cuts& cuts() { return cuts_; }
-  [[nodiscard]] History& history() { return history_; }
-  [[nodiscard]] Scrubber& scrubber() { return scrubber_; }
-  [[nodiscard]] HoleFiller& filler() { return filler_; }
-  [[nodiscard]] MergeInputs& merge_inputs() { return merge_inputs_; }
+  /// Checks that the store responds within `timeout`. Rewrites a log that has lost a part.
+  [[nodiscard]] Task<void> check_store(const Context& context, Duration timeout);
+  /// Returns true if the plain objects may differ from the catalog, after a new log or a crash.
+  [[nodiscard]] bool is_scan_due() const;
+  /// Records a failed scan.
+  void postpone_scan();
+  /// Records a complete scan that has begun at `begun`, and deletes the needless spares.
+  [[nodiscard]] Task<void> finish_scan(const Context& context, MonoTime begun);
+  /// Deletes the earlier processes' spares that the catalog does not know, from the name `first`
+  /// on. A crash between a release and its delete leaves such a spare.
+  [[nodiscard]] Task<void> sweep_spares(const Context& context, const std::string& first = {});
 
-  // State and settings.
+  [[nodiscard]] Catalog& catalog() { return catalog_; }
+  [[nodiscard]] Installer& installer() { return *installer_; }
+  [[nodiscard]] Store& store() { return resources_.store; }
+  [[nodiscard]] Run& run() { return *run_; }
+  [[nodiscard]] Stager& stager() { return *stager_; }
+  [[nodiscard]] Journal& journal() { return *journal_; }
+  [[nodiscard]] Sequencer& sequencer() { return *sequencer_; }
+  [[nodiscard]] Importer& importer() { return *importer_; }
 
-  [[nodiscard]] Readiness readiness() const;
-  /// Errors: unavailable after a few seconds; StoreTrust::refusal.
-  [[nodiscard]] Task<void> until(const Context& context, Ready state);
-  void record_demotion() { importer_.record_demotion(); }
-  /// Collects the tombstones that no replica needs, and resolves in-doubt writes where possible.
-  /// Call every few seconds.
-  [[nodiscard]] Task<void> run_maintenance(const Context& context);
-  [[nodiscard]] bool is_target() const { return core_.is_target(); }
-  [[nodiscard]] bool is_source() const { return core_.is_source(); }
-  [[nodiscard]] ReplicaStatus status() const;
-
-  // The rest of the Peer interface.
-
-  [[nodiscard]] std::size_t uncommitted_writes() const override { return intents_.uncommitted(); }
-  [[nodiscard]] Task<catalog::FeedEntry> read_key(const Context& context,
-                                                  const std::string& key) override {
-    return applier_.withdrawals().read_key(context, key);
-  }
-  [[nodiscard]] Task<catalog::FeedEntry> renounce(const Context& context,
-                                                  const catalog::FeedEntry& put) override {
-    return applier_.withdrawals().renounce(context, put);
-  }
-  [[nodiscard]] Task<Vote> state_of(const Context& context, const std::string& key) override {
-    return reader_.vote(context, key);
-  }
-  [[nodiscard]] Task<catalog::FeedPage> read_cut(const Context& context,
-                                                 const CutRequest& request) override;
-  [[nodiscard]] Task<LastCut> last_cut(const Context& context, std::uint32_t epoch) override;
-  void report_failure() override { trust_.report_failure(); }
-  void recheck(const std::string& key) override { reconciler_.recheck(key); }
-  void suspect(const std::string& key) override {
-    if (core_.scrub_soon(key)) trust_.report_failure();  // wakes the maintenance task
-  }
+  /// Finishes the installs, or gives up when `context` ends, and closes the log. Must end before
+  /// the replica is destroyed. REQUIRES: no other call is running.
+  [[nodiscard]] Task<void> close(const Context& context);
 
  private:
-  Replica(World& world, const NodeResources& shared, std::unique_ptr<Store> store,
-          ReplicaOptions options, std::unique_ptr<catalog::Catalog> catalog,
-          const std::shared_ptr<KeptInMemory>& kept);
+  /// Opens or describes the object that holds a row's body.
+  using Access = std::function<Task<GetResult>(const format::Row&, const format::Location&)>;
 
-  ReplicaCore core_;
-  // Each component depends only on earlier members, apart from the constructor's callbacks.
-  StoreTrust trust_;
-  Fetcher fetcher_{core_, *this, trust_};
-  VersionMerger merger_{core_, fetcher_};
-  MergeInputs merge_inputs_{core_, trust_, fetcher_};
-  SafetyCopies safety_copies_{core_, fetcher_};
-  CutKeeper keeper_;
-  IntentLog intents_;
-  Importer importer_{core_, intents_, fetcher_};
-  Holes holes_{core_, intents_, fetcher_};
-  Installer installer_{core_, intents_, fetcher_, importer_, holes_};
-  Reconciler reconciler_{core_, trust_, intents_, fetcher_, importer_, installer_};
-  History history_{core_, trust_, intents_, fetcher_, holes_};
-  Applier applier_{core_, trust_, intents_, fetcher_, installer_, reconciler_, history_};
-  Cuts cuts_{core_, *this, trust_, intents_, fetcher_, holes_, applier_};
-  Reader reader_{core_, trust_, intents_, fetcher_, merger_, reconciler_, applier_};
-  Writer writer_{core_, trust_, intents_, fetcher_, merger_, reconciler_, history_, holes_};
-  Scanner scanner_{core_, trust_, merge_inputs_, importer_, installer_, reconciler_, reader_};
-  Scrubber scrubber_{core_, *this, reconciler_};
-  HoleFiller filler_{core_, intents_, installer_, reconciler_};
-  TombstoneCollector tombstones_{core_};
+  Replica(World& world, Resources resources, const ReplicaOptions& options, Marker marker);
+
+  [[nodiscard]] Task<void> start(const Context& context, const OpenedLog& log, bool has_marker);
+  [[nodiscard]] Task<void> assemble(const Context& context, const OpenedLog& log);
+  [[nodiscard]] Task<void> rewrite_log(const Context& context);
+  [[nodiscard]] Result<void> request_scan();
+  [[nodiscard]] Task<void> suspect_spares(const Context& context);
+  [[nodiscard]] Task<void> find_new_spares(const Context& context, const std::string& first);
+  [[nodiscard]] asio::awaitable<void> discard_late_spares(std::string first);
+  [[nodiscard]] asio::awaitable<void> finish_adoption(Context context);
+  [[nodiscard]] Task<GetResult> resume(Context context, format::Body content, format::Location body,
+                                       ByteRange rest, Error damage);
+  [[nodiscard]] bool may_have(const format::Location& body) const;
+  [[nodiscard]] Task<GetResult> or_elsewhere(const Context& context, Result<GetResult> own,
+                                             const format::Row& row, const format::Location& body,
+                                             std::optional<ByteRange> range);
+  [[nodiscard]] Task<Object> read(const Context& context, RowFinder find, Access access);
+
+  World& world_;
+  const Resources resources_;
+  const ReplicaOptions options_;
+  const Marker marker_;
+  CancelSource stop_;
+  const Context background_;
+  LogObjects objects_;
+  Catalog catalog_;
+  std::unique_ptr<Run> run_;
+  std::optional<Bodies> bodies_;
+  std::optional<Installer> installer_;
+  std::optional<Stager> stager_;
+  std::optional<Journal> journal_;
+  std::optional<Sequencer> sequencer_;
+  std::optional<Importer> importer_;
+  std::optional<Checkpointer> checkpointer_;
+  std::size_t uploads_ = 0;  ///< running calls of `stage`
+  MonoTime next_probe_{};
+  bool has_lost_log_ = false;
+  bool has_failed_read_ = false;  ///< Another store has had to serve the last read.
+  MonoTime strays_until_{};       ///< A scan that begins earlier can miss an object.
+  MonoTime next_scan_{};
+  Duration scan_pause_{};  ///< after the last failed scan
+  CancelSource resignation_;
+  TaskGroup adoption_;
+  TaskGroup loops_;
 };
 
-}  // namespace godwit::replica
+}  // namespace godwit::log

@@ -1,545 +1,797 @@
-// Tests stores that are emptied, rolled back, restored with other tools or moved to another disk.
 #include "replica/replica.h"
 
-#include <gtest/gtest.h>
+#include <fmt/core.h>
+#include <gmock/gmock.h>
 
-#include "replica/format/protection_record.h"
-#include "replica/state/archive.h"
-#include "store/memory/memory_store.h"
-#include "support/moved_store.h"
+#include <list>
+
+#include "godwit/log.h"
+#include "replica/decide/attributes.h"
+#include "store/objects.h"
+#include "support/process_store.h"
 #include "support/run_task.h"
 #include "support/sim/sim_engine.h"
 #include "support/sim/sim_world.h"
-#include "support/store_calls.h"
-#include "world/disk.h"
 
-namespace godwit::replica {
-namespace {
+namespace godwit::log::replica_test {
 
-constexpr const char* kMarker = ".godwit/group";
+using namespace std::chrono_literals;
+using testing::ElementsAre;
+using testing::IsEmpty;
+using testing::Pair;
 
-/// A remote replica that can be made unresponsive.
-class SilentPeer final : public Peer {
+/// The contents of a key: the current one, or "" for none, and then the older versions in order.
+using Versions = std::vector<std::string>;
+using Objects = std::map<std::string, std::string>;
+
+constexpr Bytes kInlineSize = 20;
+const std::string kLarge(kInlineSize, '.');
+
+enum class Verb : std::uint8_t { put, put_version, erase, erase_with_version, promote };
+
+/// Returns the state after a write. This is the reference model.
+Versions after(Versions versions, Verb verb, const std::string& content) {
+  const bool keeps = verb == Verb::put_version || verb == Verb::erase_with_version;
+  if (keeps && !versions[0].empty()) versions.push_back(versions[0]);
+  versions[0] = verb <= Verb::put_version ? content : "";
+  if (verb == Verb::promote && versions.size() > 1) {
+    versions[0] = versions.back();
+    versions.pop_back();
+  }
+  return versions;
+}
+
+/// A process with a replica. Decides its entries as a group of one store would.
+struct Node {
+  Node(World& world, Store& shared, TaskGroup& late) : store(world, shared, late), context(world) {}
+
+  Task<std::vector<format::Row>> older_rows(const std::string& key) {
+    const std::string prefix = key + '\0';
+    const RowKey first{format::VERSION, ""};
+    co_return co_await replica->catalog().scan(context, prefix, first, 1000);
+  }
+
+  Task<void> write(std::string key, Verb verb, std::string content = {}) {
+    std::vector<StagedBody> bodies;
+    format::Row current;
+    if (verb <= Verb::put_version) {
+      const Metadata metadata{.user = {{"size", std::to_string(content.size())}}};
+      *current.mutable_attributes() = attributes_of(metadata);
+      transfer::PrefetchedBody bytes{.begun = content, .is_whole = true};
+      const Destination to{key, metadata, replica->new_id(key)};
+      GODWIT_CO_TRY(StagedBody staged, co_await replica->stage(context, to, bytes));
+      *current.mutable_body() = staged.body;
+      bodies.push_back(std::move(staged));
+    }
+    format::Entry entry;
+    GODWIT_CO_TRY(auto replaced, co_await replica->catalog().find(context, {.key = key}));
+    GODWIT_CO_TRY(const std::vector<format::Row> older, co_await older_rows(key));
+    if (replaced && (verb == Verb::put_version || verb == Verb::erase_with_version)) {
+      replaced->set_table(format::VERSION);
+      replaced->set_subkey(fmt::format("{:04}", older.size()));
+      *entry.add_rows() = *replaced;
+    } else if (verb == Verb::promote && !older.empty()) {
+      format::Row& tombstone = *entry.add_rows() = current = older.back();
+      tombstone.clear_body();
+      tombstone.set_is_tombstone(true);
+      current.clear_subkey();
+    }
+    current.set_table(format::OBJECT);
+    current.set_key(key);
+    current.set_is_tombstone(!current.has_body());
+    *entry.add_rows() = current;
+    const auto decision = [&entry](Draft& draft) -> Result<void> {
+      for (const format::Row& row : entry.rows()) draft.put(row);
+      return {};
+    };
+    co_return co_await replica->write(context, decision, std::move(bodies));
+  }
+
+  Task<std::string> read(RowKey key, std::optional<ByteRange> range = {}) {
+    const RowFinder find = [&key](const Rows& rows) { return rows.find(key); };
+    auto object = co_await replica->get(context, find, range);
+    if (!object && object.error().code() == Code::not_found) co_return "";
+    if (!object) co_return fail(std::move(object).error());
+    co_return co_await read_all(*object->content.body, kMiB);
+  }
+
+  Task<Versions> versions(std::string key) {
+    Versions found;
+    GODWIT_CO_TRY(found.emplace_back(), co_await read({.key = key}));
+    GODWIT_CO_TRY(const std::vector<format::Row> older, co_await older_rows(key));
+    for (const format::Row& row : older) {
+      GODWIT_CO_TRY(found.emplace_back(), co_await read({format::VERSION, key, row.subkey()}));
+    }
+    co_return found;
+  }
+
+  test::ProcessStore store;
+  Context context;
+  std::unique_ptr<kv::Database> database;
+  std::unique_ptr<Replica> replica;
+};
+
+/// An empty store, and the machine that serves it.
+class Machine {
  public:
-  explicit SilentPeer(Replica& replica) : replica_(replica) {}
-  bool is_silent = false;
-
-  [[nodiscard]] const std::string& name() const override { return replica_.name(); }
-  [[nodiscard]] const std::string& region() const override { return replica_.region(); }
-  [[nodiscard]] const catalog::ReplicaState& self() const override { return replica_.self(); }
-  [[nodiscard]] std::size_t uncommitted_writes() const override {
-    return replica_.uncommitted_writes();
-  }
-  [[nodiscard]] const std::string& last_error() const override { return replica_.last_error(); }
-  [[nodiscard]] asio::awaitable<void> changed() override { return replica_.changed(); }
-  void wake() override { replica_.wake(); }
-  [[nodiscard]] Task<catalog::FeedPage> read_feed(const Context& context,
-                                                  catalog::FeedPosition after,
-                                                  std::size_t limit) override {
-    return replica_.read_feed(context, after, limit);
-  }
-  [[nodiscard]] Task<catalog::FeedEntry> read_key(const Context& context,
-                                                  const std::string& key) override {
-    if (is_silent) co_return fail(Code::timed_out, "no answer");
-    co_return co_await replica_.read_key(context, key);
-  }
-  [[nodiscard]] Task<catalog::FeedPage> read_history(const Context& context, const std::string& key,
-                                                     catalog::FeedPosition after) override {
-    return replica_.read_history(context, key, after);
-  }
-  [[nodiscard]] Task<catalog::FeedEntry> renounce(const Context& context,
-                                                  const catalog::FeedEntry& put) override {
-    return replica_.renounce(context, put);
-  }
-  [[nodiscard]] Task<catalog::FeedPage> read_cut(const Context& context,
-                                                 const CutRequest& request) override {
-    return replica_.read_cut(context, request);
-  }
-  [[nodiscard]] Task<LastCut> last_cut(const Context& context, std::uint32_t epoch) override {
-    return replica_.last_cut(context, epoch);
-  }
-  [[nodiscard]] Task<Vote> state_of(const Context& context, const std::string& key) override {
-    return replica_.state_of(context, key);
-  }
-  [[nodiscard]] Task<void> acknowledge_feed(const Context& context, catalog::ReplicaId reader,
-                                            catalog::FeedPosition position) override {
-    return replica_.acknowledge_feed(context, reader, position);
-  }
-  /// Returns the real store: object requests succeed even while the peer is unresponsive.
-  [[nodiscard]] Store& store() override { return replica_.store(); }
-  void report_failure() override { replica_.report_failure(); }
-  void recheck(const std::string& key) override { replica_.recheck(key); }
-  void suspect(const std::string& key) override { replica_.suspect(key); }
-
- private:
-  Replica& replica_;
-};
-
-/// A store without conditional writes, like a directory. The store can be emptied once, right after
-/// the replica reads the marker object `.godwit/group`.
-class EmptiedStore final : public ForwardingStore {
- public:
-  EmptiedStore(std::unique_ptr<Store> inner, bool& is_due)
-      : ForwardingStore(std::move(inner)), is_due_(is_due), can_(this->inner().capabilities()) {
-    can_.put_if_match = false;
-  }
-  [[nodiscard]] const Capabilities& capabilities() const override { return can_; }
-  Task<GetResult> get(const Context& context, const std::string& key,
-                      const GetOptions& options) override {
-    GODWIT_CO_TRY(GetResult got, co_await inner().get(context, key, options));
-    if (!is_due_ || key != kMarker) co_return got;
-    is_due_ = false;
-    const auto listing = inner().list({});
-    const auto page = co_await listing->next(context);
-    for (const ListEntry& entry : *page) (void)co_await remove_one(context, inner(), entry.key);
-    co_return got;
+  explicit Machine(std::uint64_t seed = 1) : world(seed) {}
+  Machine(Machine&&) = delete;
+  ~Machine() {
+    for (Node& node : nodes_) std::ignore = finish(kill(node));
+    EXPECT_TRUE(world.run(late_.join()));
   }
 
- private:
-  bool& is_due_;
-  Capabilities can_;
-};
-
-/// A region's disks and the process that serves the region.
-struct Region {
-  std::string name;
-  std::string data_dir;
-  std::string catalogs = "/catalog-";  ///< the path of the catalog, without the name
-  std::uint64_t disk = 1;              ///< identifies the store's disk
-  std::unique_ptr<LastMarkers> markers = {};
-  std::unique_ptr<Replica> replica = {};
-  std::unique_ptr<SilentPeer> peer = {};
-};
-
-class ReplicaTest : public testing::Test {
- protected:
-  ReplicaTest() {
-    registry_.add(memory_scheme());
-    for (Region* const region : {&a_, &b_}) start(*region);
-    for (Region* const region : {&a_, &b_}) verify_store(*region);
-  }
-  ~ReplicaTest() override {
-    for (Region* const region : {&a_, &b_}) stop(*region);
-  }
-
-  std::unique_ptr<Store> open(const std::string& name) {
-    return registry_.open(world_, {.scheme = "memory", .name = name}).value();
-  }
   template <class T>
-  Result<T> run(Task<T> task) {
-    return test::run_task(world_, std::move(task));
+  Result<T> finish(Task<T> task) {
+    return test::run_task(world, std::move(task));
   }
 
-  void start(Region& region) {
-    LastMarkers::Options where{.directory = region.data_dir, .group = "g"};
-    region.markers = run(LastMarkers::open(world_, std::move(where))).value();
-    ReplicaOptions options{.group = "g", .name = region.name, .region = region.name};
-    options.directory = region.catalogs + region.name;
-    options.late_write_window = late_write_window_;
-    auto disk = std::make_unique<test::MovedStore>(open(region.name), region.disk);
-    auto store = std::make_unique<EmptiedStore>(std::move(disk), is_emptied_);
-    const NodeResources shared{engine_, *region.markers, clock_, roles_, failures_};
-    region.replica =
-        run(Replica::open(world_, shared, std::move(store), std::move(options))).value();
-    region.peer = std::make_unique<SilentPeer>(*region.replica);
-    if (!a_.replica || !b_.replica) return;
-    a_.replica->set_peers({b_.peer.get()});
-    b_.replica->set_peers({a_.peer.get()});
-  }
-  void stop(Region& region) {
-    (void)world_.run(region.replica->stop());
-    EXPECT_TRUE(run(region.replica->close()));
-    region.replica.reset();
-  }
-  void verify_store(Region& region) { EXPECT_TRUE(run(region.replica->trust().verify(context_))); }
-  /// Repeats `verify_store` until the replica regards its rolled-back store as complete again.
-  void verify_until_trusted(Region& region) {
-    for (int i = 0; i < 3; ++i) verify_store(region);
-    EXPECT_EQ(region.replica->trust().incomplete(), "");
+  Node& add_node() { return nodes_.emplace_back(world, *store, late_); }
+
+  Node& last_node() { return nodes_.back(); }
+
+  Task<void> start(Node& node) {
+    GODWIT_CO_TRY(node.database, engine.open(std::to_string(disk), {}));
+    auto replica = co_await Replica::open(context, {node.store, *node.database, failures}, options);
+    if (!replica) node.database.reset();
+    GODWIT_CO_TRY(node.replica, std::move(replica));
+    GODWIT_CO_CHECK(co_await node.replica->lead_alone(context));
+    if (!awaits_adoption) co_return Result<void>();
+    std::ignore = co_await node.replica->importer().wait_until_adopted(context.with_timeout(1min));
+    co_return Result<void>();
   }
 
-  void put(Region& region, const std::string& key, const std::string& text) {
-    MemoryBody body(text);
-    const transfer::Incoming incoming{.body = &body, .size = text.size()};
-    transfer::PrefetchedBody begun = run(transfer::prefetch_body(incoming)).value();
-    EXPECT_TRUE(run(region.replica->apply(context_, {key, Put{&begun}, {}}, {})));
-  }
-  void remove(Region& region, const std::string& key) {
-    EXPECT_TRUE(run(region.replica->apply(context_, {key, Delete(), {}}, {})));
-  }
-  /// Replicates the current state of `key` from `source` to `region`.
-  void follow(Region& region, Region& source, const std::string& key) {
-    const catalog::FeedEntry offer = run(source.replica->read_key(context_, key)).value();
-    EXPECT_TRUE(run(region.replica->applier().apply(context_, *source.peer, offer)));
-  }
-  void put_everywhere(const std::string& key, const std::string& text) {
-    put(a_, key, text);
-    follow(b_, a_, key);
+  Node& start() {
+    Node& node = add_node();
+    finish(start(node)).value();
+    return node;
   }
 
-  std::string read(Region& region, const std::string& key) {
-    const auto got = run(region.replica->get(context_, key, {}));
-    if (!got) return std::string(to_string(got.error().code()));
-    return run(read_all(*got->object.body, kMiB)).value();
+  static Task<void> close(Node& node, Duration timeout = 1h) {
+    Result<void> closed;
+    if (node.replica) closed = co_await node.replica->close(node.context.with_timeout(timeout));
+    node.replica.reset();
+    node.database.reset();
+    co_return closed;
   }
-  /// Returns both regions' bodies of `key`, such as "1|1".
-  std::string bodies(const std::string& key) { return read(a_, key) + "|" + read(b_, key); }
 
-  /// Deletes from the store directly, bypassing the replica.
-  void empty(Region& region, const std::string& key) {
-    EXPECT_TRUE(run(remove_one(context_, *open(region.name), key)));
+  static Task<void> kill(Node& node) {
+    node.store.conditions.is_dead = true;
+    return close(node, {});
   }
-  void copy_all(const std::string& from, const std::string& to, bool keeps_metadata) {
-    const auto source = open(from);
-    const auto target = open(to);
-    const auto old = target->list({});
-    const auto gone = run(old->next(context_));
-    for (const ListEntry& entry : *gone) EXPECT_TRUE(run(remove_one(context_, *target, entry.key)));
-    const auto listing = source->list({});
-    const auto page = run(listing->next(context_));
-    for (const ListEntry& entry : *page) {
-      const auto got = run(source->get(context_, entry.key, {}));
-      const Upload upload{.body = got->body.get(), .size = got->info.size};
-      PutOptions options;
-      if (keeps_metadata) options.metadata = got->info.metadata;
-      EXPECT_TRUE(run(target->put(context_, entry.key, upload, options)));
+
+  /// Returns the store's objects below `prefix`, as another program sees them.
+  Objects objects(std::string_view prefix = "k") {
+    Objects found;
+    const auto listing = store->list({.prefix = std::string(prefix)});
+    for (const auto page = finish(listing->next(context)).value(); const ListEntry& entry : page) {
+      const GetResult object = finish(store->get(context, entry.key, {})).value();
+      found[entry.key] = finish(read_all(*object.body, kMiB)).value();
+    }
+    return found;
+  }
+
+  void overwrite(const std::string& key, const std::string& content,
+                 const Metadata& metadata = {}) {
+    ViewBody bytes(as_bytes(content));
+    finish(store->put(context, key, {&bytes, content.size()}, {.metadata = metadata})).value();
+  }
+
+  SimWorld world;
+  Context context{world};
+  std::unique_ptr<Store> store = make_memory_store(world, "store");
+  kv::SimEngine engine{[this] { return world.random(); }};
+  bool awaits_adoption = true;
+  int disk = 0;  ///< A new number gives the next process an empty catalog.
+  FailureLog failures{world, null_log()};
+  ReplicaOptions options{.group = "g",
+                         .store = "s",
+                         .max_inline_size = kInlineSize,
+                         .segments_per_checkpoint = 5,
+                         .reserve_size = 10};
+
+ private:
+  TaskGroup late_{world.executor()};
+  std::list<Node> nodes_;
+};
+
+class ReplicaTest : public testing::Test, protected Machine {
+ protected:
+  void write(Node& node, const std::string& key, Verb verb, const std::string& content = {}) {
+    finish(node.write(key, verb, content)).value();
+    finish(node.replica->installer().wait_until_installed(context, key)).value();
+  }
+};
+
+TEST_F(ReplicaTest, a_new_key_costs_two_writes_whatever_its_size) {
+  Node& node = start();
+  for (const std::string& content : {std::string("small"), kLarge + "large"}) {
+    const std::size_t before = node.store.puts;
+    write(node, "k" + content, Verb::put, content);
+    EXPECT_EQ(node.store.puts - before, 2);
+    EXPECT_EQ(objects().at("k" + content), content);
+    EXPECT_EQ(finish(node.read({.key = "k" + content}, ByteRange{1, 3})), content.substr(1, 3));
+  }
+  EXPECT_EQ(finish(store->head(context, "ksmall"))->metadata.user.at("size"), "5");
+}
+
+TEST_F(ReplicaTest, quick_overwrites_share_an_install) {
+  options.segments_per_checkpoint = 100;
+  Node& node = start();
+  const std::size_t before = node.store.puts;
+  for (int i = 0; i < 50; ++i) ASSERT_TRUE(finish(node.write("k", Verb::put, std::to_string(i))));
+  ASSERT_TRUE(finish(node.replica->installer().wait_until_idle(context)));
+  EXPECT_LT(node.store.puts - before, 50 + 10);
+  EXPECT_THAT(objects(), ElementsAre(Pair("k", "49")));
+}
+
+TEST_F(ReplicaTest, a_new_process_needs_no_request_per_object) {
+  options.segments_per_checkpoint = 1;
+  Node& first = start();
+  for (int i = 0; i < 300; ++i) write(first, fmt::format("k{:03}", i), Verb::put, "content");
+  ASSERT_TRUE(finish(close(first)));
+  ++disk;
+  const MonoTime before = world.mono_now();
+  Node& second = start();
+  EXPECT_LT(world.mono_now() - before, 300ms);  // A request takes 10 ms on average.
+  EXPECT_EQ(finish(second.replica->catalog().scan(context, "k", {}, 1000))->size(), 300);
+}
+
+TEST_F(ReplicaTest, a_refused_name_counts_as_installed_and_is_tried_again) {
+  Node& node = start();
+  node.store.conditions.refused_key = "k";
+  write(node, "k", Verb::put, "small");
+  ASSERT_TRUE(finish(node.replica->installer().wait_until_idle(context)));
+  EXPECT_EQ(node.replica->installer().refusals().size(), 1);
+  EXPECT_THAT(objects(kSpareKeys), ElementsAre(Pair(testing::_, "small")));
+  EXPECT_EQ(finish(node.read({.key = "k"})), "small");
+
+  node.store.conditions.refused_key.clear();
+  ASSERT_TRUE(finish(context.sleep(11min)));
+  EXPECT_THAT(objects(), ElementsAre(Pair("k", "small")));
+  EXPECT_THAT(objects(kSpareKeys), IsEmpty());
+}
+
+TEST_F(ReplicaTest, the_object_of_another_program_is_archived_before_its_name_is_used) {
+  options.installer.has_other_writers = true;
+  Node& first = start();
+  overwrite("k", "theirs");
+  write(first, "k", Verb::put, "ours");
+  ASSERT_TRUE(finish(close(first)));
+  EXPECT_THAT(objects(), ElementsAre(Pair("k", "ours")));
+  ++disk;
+  Node& second = start();
+  const auto items = finish(second.replica->catalog().scan(context, "", {format::REVIEW, ""}, 9));
+  ASSERT_EQ(items->size(), 1);
+  EXPECT_EQ(finish(second.read({format::REVIEW, "k", items->front().subkey()})), "theirs");
+}
+
+TEST_F(ReplicaTest, a_changed_object_is_imported_although_it_keeps_its_id) {
+  Node& node = start();
+  write(node, "k", Verb::put, kLarge + "a");
+  overwrite("k", kLarge + "b", finish(store->head(context, "k"))->metadata);
+  EXPECT_EQ(finish(node.read({.key = "k"})), kLarge + "b");
+}
+
+TEST_F(ReplicaTest, an_edit_of_a_file_is_imported_although_the_catalog_is_lost) {
+  options.installer.has_other_writers = true;
+  options.segments_per_checkpoint = 100;
+  Node& first = start();
+  write(first, "k", Verb::put, kLarge + "a");
+  ASSERT_TRUE(finish(close(first)));
+  overwrite("k", kLarge + "b", finish(store->head(context, "k"))->metadata);
+  ++disk;
+  Node& second = add_node();
+  second.store.claims.no_late_writes = true;
+  finish(start(second)).value();
+  ASSERT_TRUE(finish(context.sleep(5s)));
+  EXPECT_EQ(finish(second.read({.key = "k"})), kLarge + "b");
+}
+
+TEST_F(ReplicaTest, a_part_of_an_upload_does_not_displace_an_unknown_object) {
+  std::ignore = finish(kill(start()));
+  overwrite("k", "theirs");
+  Node& node = start();
+  ASSERT_TRUE(finish(node.replica->write(context, [](Draft& draft) -> Result<void> {
+    format::Row part;
+    part.set_table(format::PART);
+    part.set_key(".godwit/parts/1");
+    part.set_owner("k");
+    part.mutable_body()->set_id("id");
+    draft.put(std::move(part));
+    return {};
+  })));
+  ASSERT_TRUE(finish(context.sleep(5min)));
+  EXPECT_THAT(objects(), ElementsAre(Pair("k", "theirs")));
+}
+
+TEST_F(ReplicaTest, an_install_that_does_not_fit_keeps_no_replaced_spare) {
+  Node& node = start();
+  write(node, "k", Verb::put, "first");
+  node.store.conditions.full_key = "k";
+  for (const char* const version : {"second", "third"})
+    ASSERT_TRUE(finish(node.write("k", Verb::put, kLarge + version)));
+  ASSERT_TRUE(finish(context.sleep(5min)));
+  EXPECT_THAT(objects(kSpareKeys), ElementsAre(Pair(testing::_, kLarge + "third")));
+}
+
+TEST_F(ReplicaTest, a_process_that_closes_before_its_late_requests_end_leaves_a_scan) {
+  Node& first = start();
+  first.replica->installer().record_failure(Error(Code::timed_out, "lost").with(Outcome::unknown));
+  ASSERT_TRUE(finish(close(first)));
+  ASSERT_TRUE(finish(context.sleep(1h)));
+  ++disk;
+  EXPECT_TRUE(start().replica->is_scan_due());
+}
+
+TEST_F(ReplicaTest, a_start_knows_the_keys_whose_writes_may_not_have_committed) {
+  options.segments_per_checkpoint = 100;
+  Node& first = start();
+  write(first, "k1", Verb::put, "committed");
+  first.replica->journal().commit(0);
+  first.context = context.with_timeout(1s);
+  ASSERT_FALSE(finish(first.write("k2", Verb::put, "in flight")));
+  std::ignore = finish(kill(first));
+  for (int restart = 0; restart < 2; ++restart) {
+    Node& next = add_node();
+    next.database = engine.open(std::to_string(disk), {}).value();
+    const Replica::Resources resources{next.store, *next.database, failures};
+    next.replica = finish(Replica::open(context, resources, options)).value();
+    EXPECT_THAT(next.replica->journal().unconfirmed(), ElementsAre("k2"));
+    std::ignore = finish(kill(next));
+  }
+}
+
+TEST_F(ReplicaTest, short_processes_renew_an_old_log) {
+  ASSERT_TRUE(finish(close(start())));
+  const Objects old = objects(kCheckpointKeys);
+  ASSERT_TRUE(finish(context.sleep(std::chrono::days(8))));
+  ASSERT_TRUE(finish(close(start())));
+  for (const auto& [name, bytes] : objects(kCheckpointKeys)) EXPECT_FALSE(old.contains(name));
+}
+
+TEST_F(ReplicaTest, a_lost_body_is_an_error) {
+  Node& node = start();
+  write(node, "k", Verb::put, kLarge);
+  ASSERT_TRUE(finish(remove_one(context, *store, "k")));
+  EXPECT_EQ(finish(node.read({.key = "k"})).error().code(), Code::corrupted);
+}
+
+TEST_F(ReplicaTest, a_displaced_process_changes_no_object) {
+  Node& first = start();
+  write(first, "k", Verb::put, "first");
+  ++disk;
+  write(start(), "k", Verb::put, "second");
+  ASSERT_TRUE(finish(context.sleep(kHandoverTime)));
+  EXPECT_FALSE(finish(first.write("k2", Verb::put, kLarge + "stale")));
+  EXPECT_FALSE(finish(first.write("k", Verb::erase)));
+  EXPECT_FALSE(finish(close(first)));
+  EXPECT_THAT(objects(), ElementsAre(Pair("k", "second")));
+}
+
+TEST_F(ReplicaTest, a_displaced_process_cancels_a_slow_upload_to_a_name) {
+  Node& first = add_node();
+  first.store.claims.put_if_absent = false;
+  finish(start(first)).value();
+  first.store.conditions.put_delay = 5min;
+  TaskGroup slow(world.executor());
+  Result<void> stale;
+  slow.spawn(store_result(first.write("k", Verb::put, kLarge + "stale"), stale));
+  ++disk;
+  write(start(), "k", Verb::put, "second");
+  ASSERT_TRUE(world.run(slow.join()));
+  EXPECT_FALSE(stale);
+  EXPECT_THAT(objects(), ElementsAre(Pair("k", "second")));
+}
+
+TEST_F(ReplicaTest, a_large_write_succeeds_although_an_unknown_object_has_its_name) {
+  Node& node = start();
+  overwrite("k", "orphan");
+  write(node, "k", Verb::put, kLarge + "ours");
+  EXPECT_THAT(objects(), ElementsAre(Pair("k", kLarge + "ours")));
+}
+
+asio::awaitable<void> overwrite_often(Node& node) {
+  for (int i = 0; i < 200; ++i) EXPECT_TRUE(co_await node.write("k", Verb::put, std::to_string(i)));
+}
+
+TEST_F(ReplicaTest, a_key_that_keeps_changing_is_installed_and_leaves_nothing_behind) {
+  Node& node = start();
+  node.store.conditions.put_delay = 50ms;
+  TaskGroup clients(world.executor());
+  for (int i = 0; i < 4; ++i) clients.spawn(overwrite_often(node));
+  ASSERT_TRUE(finish(context.sleep(5s)));
+  EXPECT_TRUE(
+      finish(node.replica->installer().wait_until_installed(context.with_timeout(1s), "k")));
+  EXPECT_LT(finish(node.replica->catalog().pending(context))->size(), 50);
+  ASSERT_TRUE(world.run(clients.join()));
+}
+
+TEST_F(ReplicaTest, a_log_that_is_behind_its_catalog_is_written_anew) {
+  Node& first = start();
+  write(first, "k", Verb::put, "a");
+  std::ignore = finish(kill(first));
+  ASSERT_TRUE(finish(remove_one(context, *store, objects(kSegmentKeys).rbegin()->first)));
+  ASSERT_TRUE(finish(close(start())));
+  ++disk;
+  EXPECT_EQ(finish(start().read({.key = "k"})), "a");
+}
+
+TEST_F(ReplicaTest, a_deleted_log_is_written_anew_from_the_catalog_and_else_fails_closed) {
+  const auto delete_log = [this] {
+    for (const std::string_view folder : {kSegmentKeys, kCheckpointKeys}) {
+      for (const auto& [name, content] : objects(folder))
+        finish(remove_one(context, *store, name)).value();
+    }
+  };
+  Node& first = start();
+  write(first, "k", Verb::put, "a");
+  write(first, "k", Verb::put_version, "b");
+  delete_log();
+  ASSERT_TRUE(finish(first.replica->check_store(context, 5s)));
+  EXPECT_TRUE(first.replica->is_scan_due());
+  ASSERT_TRUE(finish(close(first)));
+  for (const int next_disk : {1, 1, 2}) {
+    if (std::exchange(disk, next_disk) == next_disk) delete_log();
+    Node& node = start();
+    EXPECT_EQ(finish(node.versions("k")), (Versions{"b", "a"}));
+    ASSERT_TRUE(finish(close(node)));
+  }
+  delete_log();
+  ++disk;
+  EXPECT_EQ(finish(start(add_node())).error().code(), Code::corrupted);
+}
+
+TEST_F(ReplicaTest, a_stale_catalog_never_replaces_a_damaged_log) {
+  ASSERT_TRUE(finish(close(start())));
+  disk = 1;
+  Node& other = start();
+  for (const char* const content : {"a", "b"}) write(other, "k", Verb::put, content);
+  ASSERT_TRUE(finish(close(other)));
+  for (const auto& [name, content] : objects(kCheckpointKeys)) overwrite(name, "damaged");
+  disk = 0;
+  EXPECT_EQ(finish(start(add_node())).error().code(), Code::corrupted);
+}
+
+TEST_F(ReplicaTest, adoption_imports_every_object_and_undoes_no_delete) {
+  awaits_adoption = false;
+  for (int i = 0; i < 2500; ++i) overwrite(fmt::format("k{:04}", i), "theirs");
+  Node& node = start();
+  Importer& importer = node.replica->importer();
+  ASSERT_TRUE(importer.is_adopting());
+  ASSERT_TRUE(finish(importer.adopt_early(context, "k1999")));
+  ASSERT_TRUE(finish(node.write("k1999", Verb::erase)));
+  ASSERT_TRUE(finish(importer.wait_until_adopted(context)));
+  EXPECT_EQ(finish(node.replica->catalog().usage(context, ""))->objects, 2499);
+  EXPECT_EQ(finish(node.read({.key = "k2499"})), "theirs");
+  EXPECT_EQ(finish(node.read({.key = "k1999"})), "");
+}
+
+/// A store with many rows, whose full layers are large and therefore rare.
+class ManyRows : public ReplicaTest {
+ protected:
+  ManyRows() {
+    for (int i = 0; i < 5000; ++i) overwrite(key(i), "theirs");
+    options.segments_per_checkpoint = 1;
+  }
+
+  static std::string key(int number) { return fmt::format("k{:04}", number); }
+
+  void overwrite_in_one_process(int first, int end) {
+    Node& node = start();
+    for (int i = first; i < end; ++i) write(node, key(i), Verb::put, "ours");
+    finish(close(node)).value();
+    ++disk;
+  }
+
+  /// Returns the number of keys that a process with an empty disk finds overwritten.
+  int count_overwritten() {
+    Node& node = start();
+    int count = 0;
+    while (finish(node.read({.key = key(count)})) == "ours") ++count;
+    EXPECT_EQ(finish(node.read({.key = key(count)})), "theirs");
+    return count;
+  }
+
+  format::Manifest newest_checkpoint() {
+    LogObjects log(*store, Fencing::seals);
+    const std::vector<Place> checkpoints = finish(list_checkpoints(context, log)).value();
+    EXPECT_EQ(checkpoints.size(), 2);
+    return finish(read_manifest(context, log, checkpoints.front())).value();
+  }
+};
+
+TEST_F(ManyRows, deltas_merge_and_let_the_segments_go) {
+  overwrite_in_one_process(0, 100);
+  EXPECT_LE(objects(kCheckpointKeys).size(), 12);
+  EXPECT_LE(objects(kSegmentKeys).size(), 20);
+  EXPECT_EQ(count_overwritten(), 100);
+}
+
+TEST_F(ManyRows, any_object_of_a_checkpoint_may_be_damaged) {
+  overwrite_in_one_process(0, 100);
+  overwrite_in_one_process(100, 110);
+  const Objects log = objects(".godwit/");
+  for (const auto& [damaged, bytes] : objects(kCheckpointKeys)) {
+    overwrite(damaged, "damaged");
+    EXPECT_EQ(count_overwritten(), 110) << damaged;
+    std::ignore = finish(kill(last_node()));
+    ++disk;
+    for (const auto& [name, content] : objects(".godwit/"))
+      finish(remove_one(context, *store, name)).value();
+    for (const auto& [name, content] : log) overwrite(name, content);
+  }
+}
+
+TEST_F(ManyRows, writes_during_a_full_layer_survive_although_their_segments_go) {
+  Node& node = start();
+  world.disk().faults("/").longest_delay = 20ms;  // Reading a block takes time.
+  const auto interruptions = [this] {
+    return std::map(world.marks())["deltas interrupt a full layer"];
+  };
+  const auto before = interruptions();
+  int written = 0;
+  while (interruptions() == before && written < 4000)
+    write(node, key(written++), Verb::put, "ours");
+  EXPECT_GT(interruptions(), before);
+  for (const int end = written + 5; written < end;) write(node, key(written++), Verb::put, "ours");
+  std::ignore = finish(kill(node));
+  ++disk;
+  EXPECT_EQ(count_overwritten(), written);
+}
+
+TEST_F(ManyRows, a_damaged_checkpoint_is_replaced_at_once) {
+  overwrite_in_one_process(0, 10);
+  const std::string part = part_key(from_message(newest_checkpoint().layers(0).place()), 0);
+  overwrite(part, "damaged");
+  start();
+  ASSERT_TRUE(finish(context.sleep(1min)));
+  EXPECT_FALSE(objects(kCheckpointKeys).contains(part));
+}
+
+TEST_F(ManyRows, a_short_job_writes_no_full_layer) {
+  overwrite_in_one_process(0, 10);
+  const Place full = from_message(newest_checkpoint().layers(0).place());
+  overwrite_in_one_process(10, 20);
+  EXPECT_EQ(from_message(newest_checkpoint().layers(0).place()), full);
+  EXPECT_EQ(count_overwritten(), 20);
+}
+
+class SlowInstalls : public ReplicaTest {
+ protected:
+  /// Returns a process that has acknowledged `count` inline bodies, and installed none.
+  Node& start_with_backlog(int count, Bytes size) {
+    options.max_inline_size = size;
+    Node& node = start();
+    node.store.conditions = {.put_delay = 1h, .slow_prefix = "k"};
+    const std::string content(size, 'x');
+    TaskGroup clients(world.executor());
+    std::array<Result<void>, 10> results;
+    for (int key = 0; key < count;) {
+      for (Result<void>& result : results)
+        clients.spawn(
+            store_result(node.write(fmt::format("k{:04}", key++), Verb::put, content), result));
+      EXPECT_TRUE(world.run(clients.join()));
+      EXPECT_TRUE(std::ranges::all_of(results, &Result<void>::has_value));
+    }
+    return node;
+  }
+};
+
+TEST_F(SlowInstalls, do_not_lengthen_the_replay_and_read_each_segment_once) {
+  Node& first = start_with_backlog(500, 10);
+  ASSERT_TRUE(finish(context.sleep(5s)));  // The last checkpoint ends.
+  ASSERT_FALSE(finish(kill(first)));
+  const std::size_t segments = objects(kSegmentKeys).size();
+  options.installer.max_concurrent_keys = 8;
+  ++disk;
+  Node& second = start();
+  EXPECT_LT(second.store.gets, segments / 2);
+  ASSERT_TRUE(finish(second.replica->installer().wait_for_backlog(context, 0)));
+  EXPECT_EQ(objects().size(), 500);
+  EXPECT_LT(second.store.gets, segments * 3 / 2);
+}
+
+TEST_F(SlowInstalls, keep_no_checkpoint_from_following_16_mib) {
+  options.segments_per_checkpoint = 1'000'000;
+  start_with_backlog(270, 64 * kKiB);
+  ASSERT_TRUE(finish(context.sleep(1s)));
+  EXPECT_EQ(objects(kCheckpointKeys).size(), 3);  // the first manifest, and another with one part
+}
+
+TEST_F(ReplicaTest, a_quiet_log_forgets_deleted_data_within_a_day) {
+  options.segments_per_checkpoint = 100;
+  Node& node = start();
+  write(node, "k", Verb::put, "secret");
+  write(node, "k", Verb::erase);
+  const auto has_secret = testing::Contains(Pair(testing::_, testing::HasSubstr("secret")));
+  EXPECT_THAT(objects(kSegmentKeys), has_secret);
+  ASSERT_TRUE(finish(context.sleep(25h)));
+  EXPECT_THAT(objects(kSegmentKeys), testing::Not(has_secret));
+}
+
+TEST_F(ReplicaTest, a_displaced_process_stops_reading_at_its_next_check) {
+  Node& first = start();
+  write(first, "k", Verb::put, "old");
+  ++disk;
+  write(start(), "k", Verb::put, "new");
+  ASSERT_TRUE(finish(context.sleep(kInstallCheckLifetime)));
+  EXPECT_FALSE(finish(first.replica->check_store(context, 1min)));
+  EXPECT_EQ(finish(first.read({.key = "k"})).error().code(), Code::unavailable);
+}
+
+TEST_F(ReplicaTest, a_stream_to_a_name_of_another_program_goes_to_a_spare) {
+  Node& node = start();
+  overwrite("k", "theirs");
+  const auto stage = [&]() -> Task<bool> {
+    ViewBody rest(as_bytes(kLarge));
+    transfer::PrefetchedBody bytes{.rest = {.body = &rest, .size = kLarge.size()}};
+    const std::string key = "k";
+    const Metadata none;
+    const Destination to{key, none, node.replica->new_id(key)};
+    GODWIT_CO_TRY(const StagedBody staged, co_await node.replica->stage(context, to, bytes));
+    co_return staged.location.has_spare_object();
+  };
+  EXPECT_EQ(finish(stage()), true);
+  EXPECT_THAT(objects(), ElementsAre(Pair("k", "theirs")));
+}
+
+TEST_F(ReplicaTest, a_slow_upload_under_its_name_delays_no_other_install) {
+  options.installer.max_concurrent_keys = 1;
+  Node& node = start();
+  node.store.conditions = {.put_delay = 1h, .slow_prefix = "k1"};
+  TaskGroup uploads(world.executor());
+  Result<void> uploaded;
+  uploads.spawn(store_result(node.write("k1", Verb::put, kLarge + "slow"), uploaded));
+  ASSERT_TRUE(finish(context.sleep(1s)));
+  ASSERT_TRUE(finish(node.write("k1", Verb::put, "quick")));
+  ASSERT_TRUE(finish(context.sleep(1s)));
+  const MonoTime before = world.mono_now();
+  write(node, "k2", Verb::put, "other");
+  EXPECT_LT(world.mono_now() - before, 1s);
+  EXPECT_TRUE(world.run(uploads.join()) && uploaded);
+}
+
+/// Clients write through a series of processes, which die at random.
+class Workload {
+ public:
+  explicit Workload(std::uint64_t seed) : machine_(seed) {
+    machine_.options.installer.has_other_writers = has_other_writers_;
+  }
+
+  std::size_t run() {
+    for (int life = 0; life < 8 && !testing::Test::HasFailure(); ++life)
+      EXPECT_TRUE(machine_.world.run(live()));
+    Node& last = add_node();
+    if (!machine_.finish(machine_.start(last))) machine_.finish(machine_.start(last)).value();
+    for (const auto& [key, states] : possible_) EXPECT_TRUE(machine_.world.run(check(last, key)));
+    machine_.finish(machine_.context.sleep(5min)).value();
+    const std::size_t spares = machine_.objects(kSpareKeys).size();
+    machine_.finish(last.replica->sweep_spares(last.context)).value();
+    machine_.finish(last.replica->installer().wait_until_idle(last.context)).value();
+    EXPECT_LE(spares - machine_.objects(kSpareKeys).size(), 3) << "only a crash may leave a spare";
+    expect_tidy_store(last);
+    return acknowledged_;
+  }
+
+ private:
+  std::uint64_t below(std::uint64_t limit) { return machine_.world.random() % limit; }
+
+  Node& add_node() {
+    Node& node = machine_.add_node();
+    Capabilities& claims = node.store.claims;
+    claims.server_side_copy = has_copies_;
+    claims.put_if_match = claims.remove_if_match = has_conditions_;
+    claims.put_if_absent = has_conditions_;
+    return node;
+  }
+
+  /// Reads a key, whose state must be a possible one, and is certain from then on.
+  asio::awaitable<void> check(Node& node, std::string key) {
+    const Result<Versions> found = co_await node.versions(key);
+    if (!found) {
+      EXPECT_TRUE(node.store.conditions.is_dead) << key << ": " << found.error().to_string();
+      co_return;
+    }
+    EXPECT_THAT(possible_[key], testing::Contains(*found)) << key;
+    possible_[key] = {*found};
+    seen_.insert(found->front());
+  }
+
+  asio::awaitable<void> use(Node& node, std::string key) {
+    co_await check(node, key);
+    while (!node.store.conditions.is_dead && !testing::Test::HasFailure() && below(12) != 0) {
+      const auto verb = static_cast<Verb>(below(5));
+      const std::string content = (below(2) == 0 ? kLarge : "") + std::to_string(++writes_);
+      const Versions next = after(possible_[key].front(), verb, content);
+      const Result<void> written = co_await node.write(key, verb, content);
+      if (!written && written.error().outcome() != Outcome::not_applied) {
+        possible_[key].push_back(next);
+        co_return;
+      }
+      if (written) possible_[key] = {next};
+      acknowledged_ += written ? 1U : 0U;
+      co_await check(node, key);
+      std::ignore = co_await node.context.sleep(kPauses[below(kPauses.size())]);
     }
   }
-  void wait(Duration duration) { (void)run(context_.sleep(duration)); }
-  std::size_t archived(Region& region) {
-    return run(archived_names(context_, region.replica->store()))->size();
+
+  asio::awaitable<void> die_later(Node& node, Context until_done) {
+    if (co_await until_done.sleep(kPauses[below(kPauses.size())] * below(100) / 10))
+      node.store.conditions.is_dead = true;
   }
 
-  StoreRegistry registry_;
-  SimWorld world_{1};
-  Context context_{world_};
-  kv::SimEngine engine_{[this] { return world_.random(); }};
-  HybridClock clock_{std::chrono::minutes(1), {}};
-  Roles roles_;
-  FailureLog failures_{world_, null_log()};
-  Duration late_write_window_ = {};
-  bool is_emptied_ = false;  ///< empties the next store that is checked
-  Region a_{.name = "a", .data_dir = "/a"};
-  Region b_{.name = "b", .data_dir = "/b"};
+  asio::awaitable<void> live() {
+    Node& node = add_node();
+    node.store.conditions.timeouts_per_mille = below(2) == 0 ? 30 : 0;
+    if (auto started = co_await machine_.start(node); !started) {
+      // The late claim of a failed start can displace the next process.
+      EXPECT_THAT(started.error().code(),
+                  testing::AnyOf(Code::timed_out, Code::precondition_failed));
+      co_return;
+    }
+    CancelSource done;
+    TaskGroup killer(machine_.world.executor());
+    if (below(2) == 0) killer.spawn(die_later(node, node.context.with_cancel(done.token())));
+    TaskGroup clients(machine_.world.executor());
+    for (const auto& [key, states] : possible_) clients.spawn(use(node, key));
+    co_await clients.join();
+    done.cancel();
+    co_await killer.join();
+    if (node.store.conditions.is_dead) {
+      std::ignore = co_await Machine::kill(node);
+    } else {
+      std::ignore = co_await Machine::close(node);
+    }
+    if (below(3) == 0) ++machine_.disk;
+    machine_.engine.crash(below(2) == 0 ? Crash::power : Crash::process);
+    machine_.engine.restart();
+  }
+
+  /// Expects the current bodies under their names, and one spare for each other body.
+  void expect_tidy_store(Node& node) {
+    Objects plain;
+    std::multiset<std::string> older;
+    for (const auto& [key, states] : possible_) {
+      if (!states[0][0].empty()) plain[key] = states[0][0];
+      older.insert(states[0].begin() + 1, states[0].end());
+    }
+    const auto items =
+        machine_.finish(node.replica->catalog().scan(node.context, "", {format::REVIEW, ""}, 1000));
+    Objects found = machine_.objects();
+    // Only a scan will find a body that a dead process has staged under a name without a row.
+    std::erase_if(found, [&](const auto& object) {
+      return !plain.contains(object.first) && !seen_.contains(object.second);
+    });
+    EXPECT_EQ(found, plain);
+    std::multiset<std::string> spares;
+    for (const auto& [name, content] : machine_.objects(kSpareKeys)) spares.insert(content);
+    EXPECT_TRUE(std::ranges::includes(spares, older));
+    EXPECT_LE(spares.size(), older.size() + items->size());
+  }
+
+  static constexpr std::array<Duration, 6> kPauses{0ms, 0ms, 5ms, 50ms, 2s, 40s};
+
+  Machine machine_;
+  const bool has_other_writers_ = below(3) == 0;
+  const bool has_copies_ = below(4) != 0;
+  const bool has_conditions_ = below(2) == 0;
+  std::map<std::string, std::vector<Versions>> possible_{
+      {"k1", {{""}}}, {"k2", {{""}}}, {"k3", {{""}}}};
+  std::set<std::string> seen_;  ///< the contents that a read has returned
+  std::size_t writes_ = 0;
+  std::size_t acknowledged_ = 0;
 };
 
-TEST_F(ReplicaTest, a_store_emptied_right_after_a_check_is_refilled) {
-  put_everywhere("k", "1");
-  is_emptied_ = true;
-  EXPECT_FALSE(run(a_.replica->trust().verify(context_)))
-      << "the emptied store has the marker of an intact store";
-  verify_until_trusted(a_);
-  EXPECT_TRUE(run(open("a")->head(context_, "k")));
-}
-
-TEST_F(ReplicaTest, an_object_that_an_unreachable_peer_may_hold_is_not_deleted) {
-  put_everywhere("k", "1");
-  empty(a_, kMarker);
-  empty(a_, "k");
-  b_.peer->is_silent = true;
-  verify_store(a_);
-  verify_store(a_);
-  EXPECT_NE(a_.replica->trust().incomplete(), "") << "the store is not known to be complete";
-  EXPECT_EQ(bodies("k"), "unavailable|1");
-  b_.peer->is_silent = false;
-  verify_until_trusted(a_);
-  follow(b_, a_, "k");
-  EXPECT_EQ(bodies("k"), "1|1");
-}
-
-TEST_F(ReplicaTest, an_old_copy_replaces_nothing_while_a_peer_is_unreachable) {
-  put_everywhere("k", "1");
-  copy_all("a", "backup", true);
-  put_everywhere("k", "2");
-  verify_store(a_);
-  copy_all("backup", "a", true);
-  b_.peer->is_silent = true;
-  verify_store(a_);
-  EXPECT_EQ(bodies("k"), "unavailable|2");
-  b_.peer->is_silent = false;
-  verify_until_trusted(a_);
-  follow(b_, a_, "k");
-  EXPECT_EQ(bodies("k"), "2|2");
-}
-
-TEST_F(ReplicaTest, restored_catalogs_do_not_resurrect_a_losing_version_of_a_deleted_key) {
-  late_write_window_ = std::chrono::minutes(1);
-  for (Region* const region : {&a_, &b_}) {
-    stop(*region);
-    start(*region);
+TEST(ReplicaSimulation, no_crash_or_late_request_loses_a_version_and_the_store_ends_tidy) {
+  const char* const wanted = std::getenv("GODWIT_SEEDS");
+  const std::uint64_t seeds = wanted != nullptr ? std::stoul(wanted) : 10;
+  std::size_t acknowledged = 0;
+  for (std::uint64_t seed = 1; seed <= seeds && !HasFailure(); ++seed) {
+    SCOPED_TRACE(fmt::format("seed {}", seed));
+    acknowledged += Workload(seed).run();
   }
-  for (Region* const region : {&a_, &b_}) verify_store(*region);
-  for (const char* key : {"settled", "open"}) {
-    put(a_, key, "loses");
-    wait(std::chrono::seconds(1));
-    put(b_, key, "wins");
-    follow(b_, a_, key);
-  }
-  follow(a_, b_, "settled");
-  // Both keys were deleted, and the catalogs predate the deletes.
-  for (Region* const region : {&a_, &b_}) {
-    for (const char* key : {"settled", "open"}) empty(*region, key);
-    ASSERT_TRUE(run(region->replica->trust().renew(Outdated::yes)));
-  }
-  for (Region* const region : {&a_, &b_}) verify_store(*region);
-  EXPECT_EQ(bodies("settled"), "not_found|not_found");
-  EXPECT_EQ(bodies("open"), "not_found|not_found");
-  EXPECT_EQ(archived(b_), 2U);
+  EXPECT_TRUE(HasFailure() || acknowledged > 50 * seeds);
 }
 
-TEST_F(ReplicaTest, a_rebuilt_catalog_takes_a_damaged_lock_record_from_another_store) {
-  const std::string key = ".godwit/system/locks/k";
-  const std::string record = with_checksum("hold=1");
-  put_everywhere(key, record);
-  const auto store = open("a");
-  const PutOptions stamped{.metadata = run(store->head(context_, key))->metadata};
-  ASSERT_TRUE(run(test::put_object(context_, *store, key, std::string(6, '\0'), stamped)));
-  stop(a_);
-  a_.data_dir = "/new";
-  a_.catalogs = "/new-catalog-";
-  start(a_);
-  verify_store(a_);
-  EXPECT_EQ(bodies(key), record + "|" + record);
-}
-
-TEST(Protection, a_lock_record_names_its_version) {
-  const std::string record = lock_record({"b/a,hold=0:", "1-2"}, {.legal_hold = true});
-  EXPECT_EQ(parse_lock_record(record).value().legal_hold, true);
-  const LockSubject subject = parse_lock_subject(record).value_or(LockSubject());
-  EXPECT_EQ(subject.key, "b/a,hold=0:");
-  EXPECT_EQ(subject.version, "1-2");
-  EXPECT_FALSE(parse_lock_subject(record.substr(0, record.size() - 1)));
-  EXPECT_FALSE(parse_lock_subject(VersioningPolicy{.has_lock = true}.to_text()));
-}
-
-TEST(Protection, tightening_neither_weakens_nor_invents_a_lock) {
-  using enum RetentionMode;
-  const WallTime now(std::chrono::days(10));
-  const auto until = [](RetentionMode mode, int day) {
-    return ObjectLock{{mode, RetentionDate(std::chrono::days(day))}};
-  };
-  const auto replaces = [&](const ObjectLock& own, const ObjectLock& other) {
-    const ObjectLock result = tightened_lock(own, other, now);
-    EXPECT_TRUE(result == own || result == other);
-    return result == other;
-  };
-  EXPECT_TRUE(replaces({}, until(governance, 20)));
-  EXPECT_TRUE(replaces(until(compliance, 20), until(compliance, 30)));
-  EXPECT_TRUE(replaces(until(governance, 20), until(compliance, 20)));
-  EXPECT_TRUE(replaces(until(compliance, 5), until(governance, 20)));
-  EXPECT_TRUE(replaces({.legal_hold = false}, {.legal_hold = true}));
-  EXPECT_FALSE(replaces(until(governance, 20), {}));
-  EXPECT_FALSE(replaces(until(governance, 30), until(compliance, 20)));
-  EXPECT_FALSE(replaces(until(compliance, 20), until(governance, 30)));
-  EXPECT_FALSE(replaces({}, until(compliance, 5)));
-  EXPECT_FALSE(replaces({.legal_hold = true}, {.legal_hold = false}));
-}
-
-TEST(Protection, a_damaged_record_still_protects) {
-  const std::string intact = with_checksum("state=1,mode=2,until=1700");
-  for (std::size_t size = 0; size < intact.size(); ++size) {
-    const std::string damaged = intact.substr(0, size);
-    EXPECT_EQ(parse_lock_record(damaged).error().code(), Code::precondition_failed);
-    EXPECT_TRUE(VersioningPolicy::parse(damaged).has_lock);
-  }
-  EXPECT_FALSE(parse_lock_record("state=0" + intact.substr(7)));
-  EXPECT_EQ(parse_lock_record(lock_record({}, {})).value(), ObjectLock());
-  EXPECT_EQ(parse_lock_record(with_checksum("hold=1,newer_field=2")).value().legal_hold, true);
-}
-
-TEST_F(ReplicaTest, a_superseded_feed_entry_copies_the_newer_version) {
-  put(a_, "k", "1");
-  const catalog::FeedEntry offer = run(a_.replica->read_key(context_, "k")).value();
-  put(a_, "k", "2");
-  EXPECT_TRUE(run(b_.replica->applier().apply(context_, *a_.peer, offer)));
-  EXPECT_EQ(bodies("k"), "2|2");
-}
-
-TEST_F(ReplicaTest, a_copy_whose_result_failed_to_commit_is_resolved_before_the_next_copy) {
-  for (int round = 0; round < 40; ++round) {
-    const std::string key = "k" + std::to_string(round);
-    put(a_, key, "1");
-    const catalog::FeedEntry offer = run(a_.replica->read_key(context_, key)).value();
-    const auto apply_twice = [&]() -> Task<Applied> {
-      GODWIT_CO_CHECK(co_await b_.replica->applier().apply(context_, *a_.peer, offer));
-      co_await asio::post(world_.executor(), asio::use_awaitable);  // the result's commit begins
-      co_return co_await b_.replica->applier().apply(context_, *a_.peer, offer);
-    };
-    engine_.faults().no_space = 0.3;
-    std::ignore = run(apply_twice());
-    engine_.faults().no_space = 0;
-  }
-  EXPECT_TRUE(run(b_.replica->run_maintenance(context_)));
-  stop(b_);
-  start(b_);
-  EXPECT_EQ(b_.replica->uncommitted_writes(), 0U);
-}
-
-TEST_F(ReplicaTest, a_peer_s_outdated_change_leaves_an_overwritten_key_at_its_feed_position) {
-  put_everywhere("k", "1");
-  const catalog::FeedEntry echo = run(b_.replica->read_key(context_, "k")).value();
-  put(a_, "k", "2");
-  const catalog::FeedEntry current = run(a_.replica->read_key(context_, "k")).value();
-  roles_.has_primary = true;
-  roles_.primary = a_.name;
-  EXPECT_TRUE(run(a_.replica->applier().apply_metadata_only(context_, {echo}))->empty());
-  EXPECT_EQ(run(a_.replica->read_key(context_, "k"))->position, current.position);
-}
-
-TEST_F(ReplicaTest, a_peer_s_outdated_change_leaves_a_deleted_key_at_its_feed_position) {
-  roles_.has_primary = true;
-  roles_.primary = a_.name;
-  const Replication replication{.firmness = catalog::Firmness::tentative};
-  // Only the tombstones of later epochs list their delete.
-  for (const std::uint32_t epoch : {catalog::kFirstEpoch, catalog::kFirstEpoch + 1}) {
-    roles_.epoch = epoch;
-    const std::string key = std::to_string(epoch);
-    put_everywhere(key, "1");
-    catalog::FeedEntry echo = run(b_.replica->read_key(context_, key)).value();
-    ASSERT_TRUE(run(a_.replica->apply(context_, {key, Delete(), {}}, replication)));
-    const catalog::FeedEntry deleted = run(a_.replica->read_key(context_, key)).value();
-    const auto position_after_echo = [&] {
-      EXPECT_TRUE(run(a_.replica->applier().apply_metadata_only(context_, {echo}))->empty());
-      return run(a_.replica->read_key(context_, key))->position;
-    };
-    EXPECT_EQ(position_after_echo(), deleted.position);
-    echo.record.context.join(deleted.record.context);
-    EXPECT_GT(position_after_echo(), deleted.position) << "a peer past the delete is told again";
-  }
-}
-
-TEST_F(ReplicaTest, the_previous_version_returns_if_the_newest_is_lost) {
-  put_everywhere("k", "1");
-  put(a_, "k", "2");
-  empty(a_, kMarker);
-  empty(a_, "k");
-  verify_until_trusted(a_);
-  follow(b_, a_, "k");
-  follow(a_, b_, "k");
-  EXPECT_EQ(bodies("k"), "1|1");
-}
-
-TEST_F(ReplicaTest, a_delete_concurrent_with_a_lost_write_stays_in_effect) {
-  put_everywhere("k", "1");
-  copy_all("a", "backup", true);
-  put(a_, "k", "2");
-  remove(b_, "k");
-  verify_store(a_);
-  copy_all("backup", "a", true);
-  verify_until_trusted(a_);
-  follow(b_, a_, "k");
-  EXPECT_EQ(bodies("k"), "not_found|not_found");
-}
-
-TEST_F(ReplicaTest, an_object_lost_from_all_stores_is_deleted) {
-  put(a_, "k", "1");
-  empty(a_, kMarker);
-  empty(a_, "k");
-  verify_until_trusted(a_);
-  follow(b_, a_, "k");
-  EXPECT_EQ(bodies("k"), "not_found|not_found");
-}
-
-TEST_F(ReplicaTest, a_delete_is_applied_although_the_conflict_loser_that_it_exposes_is_lost) {
-  put(a_, "k", "loser");
-  put(b_, "k", "winner");
-  const catalog::Dot loser = run(a_.replica->read_key(context_, "k"))->record.versions.front().dot;
-  follow(a_, b_, "k");
-  empty(a_, archive_key(loser, "k"));
-  remove(b_, "k");  // b has not seen the loser, so the delete replaces only the winner
-  follow(a_, b_, "k");
-  follow(b_, a_, "k");
-  EXPECT_EQ(bodies("k"), "not_found|not_found");
-}
-
-TEST_F(ReplicaTest, a_store_is_incomplete_while_external_deletes_continue) {
-  for (const char* const key : {"1", "2", "3"}) put_everywhere(key, key);
-  empty(a_, kMarker);
-  for (const char* const key : {"1", "2", "3"}) {
-    verify_store(a_);
-    EXPECT_NE(a_.replica->trust().incomplete(), "") << key;
-    empty(a_, key);
-  }
-  stop(a_);  // after a restart, the replica must still repair the emptied store
-  start(a_);
-  verify_store(a_);
-  EXPECT_EQ(bodies("3"), "3|3");
-  verify_until_trusted(a_);
-  for (const char* const key : {"1", "2", "3"}) {
-    EXPECT_EQ(bodies(key), std::string(key) + "|" + key);
-  }
-}
-
-TEST_F(ReplicaTest, a_store_is_refilled_although_the_tool_that_empties_it_pauses) {
-  stop(a_);
-  late_write_window_ = std::chrono::minutes(1);
-  start(a_);
-  verify_store(a_);
-  for (const char* const key : {"1", "2"}) put_everywhere(key, key);
-  empty(a_, kMarker);
-  for (const char* const key : {"1", "2"}) {
-    verify_until_trusted(a_);
-    wait(late_write_window_ - std::chrono::seconds(1));
-    empty(a_, key);
-    wait(std::chrono::seconds(2));
-    verify_store(a_);
-    EXPECT_TRUE(run(open("a")->head(context_, key))) << key;
-  }
-}
-
-TEST_F(ReplicaTest, deletes_persist_when_a_machine_is_copied_to_another_disk) {
-  for (const char* const key : {"kept", "gone"}) put_everywhere(key, "1");
-  verify_store(a_);
-  const std::string markers = read_file(world_.disk(), "/a/markers-g", kMiB).value();
-  stop(a_);
-  remove(b_, "gone");
-  a_.data_dir = "/copy";
-  a_.disk = 2;
-  ASSERT_TRUE(world_.disk().make_directory("/copy", Access::owner_only));
-  ASSERT_TRUE(replace_file(world_.disk(), "/copy/markers-g", as_bytes(markers)));
-  start(a_);
-  verify_until_trusted(a_);
-  for (const char* const key : {"kept", "gone"}) {
-    follow(a_, b_, key);
-    follow(b_, a_, key);
-  }
-  EXPECT_EQ(bodies("kept"), "1|1");
-  EXPECT_EQ(bodies("gone"), "not_found|not_found");
-}
-
-TEST_F(ReplicaTest, a_machine_moved_before_its_first_marker_rewrites_nothing) {
-  put_everywhere("k", "1");
-  const auto versions = [this] {
-    return run(a_.replica->record_of(context_, "k", Pending::left_out))->versions;
-  };
-  const auto before = versions();
-  stop(a_);
-  empty(a_, kMarker);
-  a_.data_dir = "/copy";
-  a_.disk = 2;
-  start(a_);
-  ASSERT_TRUE(run(a_.replica->trust().renew(Outdated::yes)));
-  verify_until_trusted(a_);
-  EXPECT_EQ(versions(), before);
-}
-
-TEST_F(ReplicaTest, deletes_persist_when_a_store_is_restored_without_metadata) {
-  for (const char* const key : {"kept", "changed", "gone"}) put_everywhere(key, "1");
-  wait(std::chrono::minutes(1));
-  copy_all("a", "backup", false);
-  put_everywhere("changed", "2");
-  remove(a_, "gone");
-  follow(b_, a_, "gone");
-  verify_store(a_);
-  wait(std::chrono::minutes(1));
-  copy_all("backup", "a", false);
-  verify_until_trusted(a_);
-  for (const char* const key : {"kept", "changed", "gone"}) follow(b_, a_, key);
-  EXPECT_EQ(bodies("kept"), "1|1");
-  EXPECT_EQ(bodies("changed"), "2|2");
-  EXPECT_EQ(bodies("gone"), "not_found|not_found");
-  EXPECT_EQ(archived(a_), 2) << "both the old version and the deleted version are archived";
-}
-
-}  // namespace
-}  // namespace godwit::replica
+}  // namespace godwit::log::replica_test

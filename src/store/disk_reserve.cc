@@ -36,7 +36,7 @@ Bytes inodes_as_bytes(std::uint64_t inodes) {
 SpaceUse space_use_of(std::string_view key) {
   const std::string_view name = internal_name(key);
   if (name.empty()) return SpaceUse::objects;
-  if (name.starts_with("parts/")) return SpaceUse::parts;
+  if (name.starts_with("bodies/") && name.contains(kSpareOfPart)) return SpaceUse::parts;
   // The other probes count as objects, so that they show whether the store is full.
   if (!name.contains('/') || name == "probes/idle" || name == "cut/record" ||
       name.starts_with("system/keys/"))

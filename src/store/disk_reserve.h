@@ -18,6 +18,9 @@ enum class SpaceUse : std::uint8_t {
   control,  ///< the store's marker, its log and access keys: never refused
 };
 
+/// Occurs in the name of a body below .godwit/bodies that is a part of an upload.
+inline constexpr std::string_view kSpareOfPart = "-part-";
+
 /// Returns the use of a put of `key`.
 [[nodiscard]] SpaceUse space_use_of(std::string_view key);
 

@@ -153,14 +153,6 @@ std::string decode_envelope(std::string_view encoded) {
   return packed.text();
 }
 
-std::string with_envelope(const std::string& encoded, const Metadata& metadata) {
-  const auto found = metadata.user.find(kEnvelopeMetadata);
-  if (found == metadata.user.end()) return encoded;
-  Attributes attributes = Attributes::decode(encoded);
-  attributes.envelope = found->second.substr(0, kKiB);
-  return attributes.encode();
-}
-
 std::string with_digest(const std::string& encoded, const Incoming& body) {
   Attributes attributes = Attributes::decode(encoded);
   if (!attributes.awaits_digest() || !body.digest) return encoded;

@@ -54,8 +54,6 @@ struct Attributes {
 
 /// Returns Attributes::envelope, without decoding the parts.
 [[nodiscard]] std::string decode_envelope(std::string_view encoded);
-/// Adds the envelope in `metadata`, if any, to encoded attributes.
-[[nodiscard]] std::string with_envelope(const std::string& encoded, const Metadata& metadata);
 
 /// Completes encoded attributes that await a digest. REQUIRES: `body` has been read to its end.
 [[nodiscard]] std::string with_digest(const std::string& encoded, const Incoming& body);

@@ -39,12 +39,10 @@ struct SourceCheck {
   std::string expected;            // the ETag that the hash must produce
 };
 
-SourceCheck source_check_for(const StorePair& stores, const SourceReader& reader,
-                             const ObjectInfo& info) {
+SourceCheck source_check_for(const StorePair& stores, const ObjectInfo& info) {
   const bool target_returns_md5 = stores.target.capabilities().put_returns_md5;
   const auto token = content_etag_of(stores.source, info.etag);
   if (!token) return {};
-  if (reader.verifies) return {.hash = false, .part_size = {}, .expected = info.etag};
   if (token->parts == 0) {
     return {.hash = !target_returns_md5, .part_size = {}, .expected = info.etag};
   }
@@ -85,9 +83,9 @@ struct Copier::Impl {
         bandwidth(shared.bandwidth != nullptr ? *shared.bandwidth : own_bandwidth) {}
 
   /// Copies an object server-side. `info` identifies the source version to copy; null copies the
-  /// source's current version and metadata. Returns the ETag of the copy.
-  Task<std::string> in_service(const Context& context, const ListEntry& entry,
-                               const std::string& target_key, const ObjectInfo* info) {
+  /// source's current version and metadata.
+  Task<void> in_service(const Context& context, const ListEntry& entry,
+                        const std::string& target_key, const ObjectInfo* info) {
     CopySource from;
     from.store = &stores.source;
     from.key = entry.key;
@@ -101,12 +99,9 @@ struct Copier::Impl {
     }
     auto done = co_await stores.target.copy(context, target_key, from, put);
     if (!done && done.error().code() == Code::unsupported) {
-      const auto is_same = [info](const ObjectInfo& now) {
-        return !info || now.etag == info->etag;
-      };
-      const CopyGuard guard{.target = {}, .fits = is_same};
-      GODWIT_CO_TRY(const Copied streamed, co_await stream(context, entry, target_key, guard));
-      co_return streamed.etag;
+      const Precondition unconditional;
+      GODWIT_CO_CHECK(co_await stream(context, entry, target_key, unconditional, from.if_match));
+      co_return Result<void>();
     }
     if (!done && is_unmet_condition(done.error()) && !from.if_match.empty()) {
       co_return fail(Error(Code::unavailable, "the source changed while it was copied")
@@ -121,88 +116,58 @@ struct Copier::Impl {
       if (now.etag != copied.etag) co_return fail(etag_mismatch(now.etag, copied.etag));
     }
     resources.progress.bytes += entry.size;
-    co_return copied.etag;
-  }
-
-  /// Opens the source's current version, if `guard.fits` accepts that version.
-  Task<GetResult> open(const Context& context, const std::string& key, const CopyGuard& guard,
-                       std::optional<Bytes> size_hint = {}) {
-    GetResult got = std::exchange(opened, {});
-    if (!got.body) {
-      const GetOptions whole{.size_hint = size_hint};
-      const auto& read = resources.reader.get;
-      auto getting = read ? read(context, whole) : stores.source.get(context, key, whole);
-      GODWIT_CO_TRY(got, co_await std::move(getting));
-    }
-    if (guard.fits && !guard.fits(got.info)) co_return fail(unexpected_version(stores.source, key));
-    co_return got;
+    co_return Result<void>();
   }
 
   /// Returns the part size of `entry`, which a GET does not report, if the object has several
   /// parts.
   Task<std::optional<Bytes>> part_size_of(const Context& context, const ListEntry& entry) {
-    if (part_sizes.size() == 1) co_return part_sizes.front();
     const auto token = content_etag_of(stores.source, entry.etag);
-    if (!part_sizes.empty() || !token || token->parts < 2) co_return std::nullopt;
+    if (!token || token->parts < 2) co_return std::nullopt;
     GODWIT_CO_TRY(const ObjectInfo info, co_await stores.source.head(context, entry.key));
     co_return info.etag == entry.etag ? info.part_size : std::nullopt;
   }
 
-  /// Copies an object with one GET and one PUT.
-  Task<Copied> stream(const Context& context, const ListEntry& entry, const std::string& target_key,
-                      const CopyGuard& guard) {
+  /// Copies an object with one GET and one PUT, and returns its size. Unless `version` is empty,
+  /// the source must have that ETag.
+  Task<Bytes> stream(const Context& context, const ListEntry& entry, const std::string& target_key,
+                     const Precondition& replaced, std::string version = {}) {
     GODWIT_CO_TRY(const std::optional<Bytes> part_size, co_await part_size_of(context, entry));
-    GODWIT_CO_TRY(GetResult got, co_await open(context, entry.key, guard, entry.size));
+    const GetOptions whole{.size_hint = entry.size};
+    GODWIT_CO_TRY(GetResult got, co_await stores.source.get(context, entry.key, whole));
+    if (!version.empty() && got.info.etag != version)
+      co_return fail(unexpected_version(stores.source, entry.key));
     if (got.info.etag == entry.etag && part_size) got.info.part_size = part_size;
-    const SourceCheck check = source_check_for(stores, resources.reader, got.info);
+    const SourceCheck check = source_check_for(stores, got.info);
     PutOptions put = put_options_for(stores, got.info, resources.annotate);
     // Give the target the source's ETag only if this transfer checks the data against that ETag.
     put.content_etag = check.expected;
-    put.condition = guard.target.condition;
-    put.etag = guard.target.etag;
+    put.condition = replaced.condition;
+    put.etag = replaced.etag;
     MeteredBody metered(*got.body, context, bandwidth, resources.progress.bytes);
     std::optional<HashingBody> hashing;
     if (check.hash) hashing.emplace(context.world(), metered, check.part_size, check.expected);
     const Upload upload{hashing ? static_cast<Body*>(&*hashing) : &metered, got.info.size};
-    GODWIT_CO_TRY(PutResult stored, co_await stores.target.put(context, target_key, upload, put));
-    co_return Copied{.source = std::move(got.info), .etag = std::move(stored.etag)};
+    GODWIT_CO_CHECK(co_await stores.target.put(context, target_key, upload, put));
+    co_return got.info.size;
   }
 
-  /// Copies an object with one GET and a multipart upload. Returns the copied version.
-  Task<ObjectInfo> parts_from_stream(const Context& context, const std::string& key,
-                                     const std::string& target_key, const CopyGuard& guard) {
-    GODWIT_CO_TRY(GetResult got, co_await open(context, key, guard));
-    const PartsCopyParams params = parts_params(guard.target, got.info.etag);
+  /// Copies an object with one GET and a multipart upload, and returns its size.
+  Task<Bytes> parts_from_stream(const Context& context, const std::string& key,
+                                const std::string& target_key, const PartsCopyParams& params) {
+    const GetOptions whole;
+    GODWIT_CO_TRY(GetResult got, co_await stores.source.get(context, key, whole));
     GODWIT_CO_CHECK(co_await stream_in_parts(context, params, got, target_key));
-    co_return std::move(got.info);
-  }
-
-  /// Copies an object with one ranged GET per part. Returns the copied version.
-  Task<ObjectInfo> parts_from_ranges(const Context& context, const std::string& key,
-                                     const std::string& target_key, const CopyGuard& guard) {
-    GODWIT_CO_TRY(ObjectInfo info, co_await stores.source.head(context, key));
-    if (guard.fits && !guard.fits(info)) co_return fail(unexpected_version(stores.source, key));
-    PartsCopyParams params = parts_params(guard.target, info.etag);
-    params.must_stream = resources.reader.get != nullptr;
-    GODWIT_CO_CHECK(co_await copy_in_parts(context, params, key, target_key));
-    co_return info;
-  }
-
-  /// Returns the parameters for a multipart copy of the source version with the ETag `version`.
-  [[nodiscard]] PartsCopyParams parts_params(const Precondition& replaced, std::string version) {
-    return {stores, options, resources, bandwidth, replaced, std::move(version), part_sizes};
+    co_return got.info.size;
   }
 
   [[nodiscard]] bool wants_parts(const ListEntry& entry) const {
     Store& target = stores.target;
     if (target.multipart() == nullptr) return false;
     if (entry.size > target.capabilities().max_put_size) return true;
-    // To preserve the ETag, parse it directly: a remote store's capabilities may not be known yet.
-    const auto token =
-        keeps_etag ? ContentEtag::parse(entry.etag) : content_etag_of(stores.source, entry.etag);
+    const auto token = content_etag_of(stores.source, entry.etag);
     const bool is_multipart = token && token->parts > 0;
     if (is_multipart && target.capabilities().put_returns_md5) return true;
-    if (is_multipart && keeps_etag && !same_service(stores)) return true;
     if (same_service(stores) || (token && !is_multipart)) return false;
     return entry.size > options.multipart_threshold;
   }
@@ -220,10 +185,6 @@ struct Copier::Impl {
   CopyResources resources;
   BandwidthLimiter own_bandwidth;
   BandwidthLimiter& bandwidth;
-  bool keeps_etag = false;
-  bool uses_single_get = false;
-  GetResult opened;  ///< has no body unless `use_opened` has supplied one
-  std::vector<Bytes> part_sizes;
 };
 
 Copier::Copier(StorePair stores, const TransferOptions& options, const CopyResources& resources)
@@ -231,90 +192,27 @@ Copier::Copier(StorePair stores, const TransferOptions& options, const CopyResou
 
 Copier::~Copier() = default;
 
-void Copier::keep_etag(std::vector<Bytes> part_sizes) {
-  impl_->keeps_etag = true;
-  impl_->part_sizes = std::move(part_sizes);
-}
-
-void Copier::use_single_get() { impl_->uses_single_get = true; }
-
-void Copier::use_opened(GetResult source) {
-  use_single_get();
-  impl_->opened = std::move(source);
-}
-
-void Copier::use_reader(SourceReader reader) { impl_->resources.reader = std::move(reader); }
-
 Task<Bytes> Copier::copy(const Context& context, const ListEntry& entry,
                          const std::string& target_key, const Precondition& replaced) {
-  const CopyGuard guard{.target = replaced, .fits = {}};
   if (impl_->wants_parts(entry)) {
     const PartsCopyParams params{impl_->stores, impl_->options, impl_->resources, impl_->bandwidth,
                                  replaced};
     Result<Bytes> moved = co_await copy_in_parts(context, params, entry.key, target_key);
-    if (impl_->needs_single_put(moved, entry)) {
-      GODWIT_CO_TRY(const Copied whole, co_await impl_->stream(context, entry, target_key, guard));
-      co_return whole.source.size;
-    }
+    if (impl_->needs_single_put(moved, entry))
+      co_return co_await impl_->stream(context, entry, target_key, replaced);
     if (moved || moved.error().code() != Code::precondition_failed) co_return moved;
     // A source that has been replaced once may be replaced during every copy in ranges.
-    GODWIT_CO_TRY(const ObjectInfo copied,
-                  co_await impl_->parts_from_stream(context, entry.key, target_key, guard));
-    co_return copied.size;
+    co_return co_await impl_->parts_from_stream(context, entry.key, target_key, params);
   }
-  if (same_service(impl_->stores)) {
-    if (impl_->resources.annotate == nullptr) {
-      GODWIT_CO_CHECK(co_await impl_->in_service(context, entry, target_key, nullptr));
-      co_return entry.size;
-    }
-    const SourcePredicate any;
-    GODWIT_CO_CHECK(co_await copy_in_service(context, entry, target_key, any));
-    co_return entry.size;
+  if (!same_service(impl_->stores))
+    co_return co_await impl_->stream(context, entry, target_key, replaced);
+  std::optional<ObjectInfo> info;
+  if (impl_->resources.annotate != nullptr) {
+    GODWIT_CO_TRY(info, co_await impl_->stores.source.head(context, entry.key));
   }
-  GODWIT_CO_TRY(const Copied copied, co_await impl_->stream(context, entry, target_key, guard));
-  co_return copied.source.size;
-}
-
-Task<Copied> Copier::copy_in_service(const Context& context, const ListEntry& entry,
-                                     const std::string& target_key, const SourcePredicate& fits,
-                                     const ObjectInfo* known) {
-  Store& source = impl_->stores.source;
-  Copied copied;
-  ObjectInfo& info = copied.source;
-  if (known != nullptr) {
-    info = *known;
-  } else {
-    GODWIT_CO_TRY(info, co_await source.head(context, entry.key));
-  }
-  if (fits && !fits(info)) co_return fail(unexpected_version(source, entry.key));
-  // A store that copies only versions (Capabilities::version_copy_limit) cannot copy parts.
-  if (same_service(impl_->stores) && impl_->wants_parts(entry)) {
-    const Precondition unconditional;
-    const PartsCopyParams params = impl_->parts_params(unconditional, info.etag);
-    const Result<Bytes> moved = co_await copy_in_parts(context, params, entry.key, target_key);
-    if (moved) co_return copied;
-    if (!impl_->needs_single_put(moved, entry)) co_return std::unexpected(moved.error());
-  }
-  GODWIT_CO_TRY(copied.etag, co_await impl_->in_service(context, entry, target_key, &info));
-  co_return copied;
-}
-
-Task<Copied> Copier::copy_if(const Context& context, const ListEntry& entry,
-                             const std::string& target_key, const CopyGuard& guard) {
-  const bool is_large = entry.size > impl_->options.multipart_threshold;
-  if ((!is_large && !impl_->keeps_etag) || !impl_->wants_parts(entry)) {
-    co_return co_await impl_->stream(context, entry, target_key, guard);
-  }
-  auto parts = impl_->uses_single_get
-                   ? impl_->parts_from_stream(context, entry.key, target_key, guard)
-                   : impl_->parts_from_ranges(context, entry.key, target_key, guard);
-  Result<ObjectInfo> in_parts = co_await std::move(parts);
-  if (impl_->needs_single_put(in_parts, entry))
-    co_return co_await impl_->stream(context, entry, target_key, guard);
-  GODWIT_CO_TRY(ObjectInfo info, std::move(in_parts));
-  auto stored = co_await impl_->stores.target.head(context, target_key);
-  if (!stored) co_return fail(std::move(stored).error().with(Outcome::applied));
-  co_return Copied{.source = std::move(info), .etag = std::move(stored->etag)};
+  const ObjectInfo* const version = info ? &*info : nullptr;
+  GODWIT_CO_CHECK(co_await impl_->in_service(context, entry, target_key, version));
+  co_return entry.size;
 }
 
 }  // namespace godwit::transfer

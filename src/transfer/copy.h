@@ -3,7 +3,6 @@
 #include <functional>
 #include <memory>
 #include <string>
-#include <vector>
 
 #include "store/store.h"
 #include "transfer/checkpoint.h"
@@ -31,27 +30,6 @@ struct Precondition {
   std::string etag;  ///< for Condition::matches
 };
 
-/// Returns true if this source version should be copied. An empty function accepts any version.
-using SourcePredicate = std::function<bool(const ObjectInfo&)>;
-
-/// The conditions on the target and the source of a conditional copy.
-struct CopyGuard {
-  Precondition target;
-  SourcePredicate fits;
-};
-
-/// The result of a conditional copy: the source version and the target's new ETag.
-struct Copied {
-  ObjectInfo source;
-  std::string etag;
-};
-
-/// Replaces the GETs of one source object.
-struct SourceReader {
-  std::function<Task<GetResult>(const Context&, const GetOptions&)> get;
-  bool verifies = false;  ///< `get` checks every byte, so a copy need not compute the MD5 again
-};
-
 /// The limits, counters and settings that all object copies of one sync run share.
 struct CopyResources {
   World& world;
@@ -60,7 +38,6 @@ struct CopyResources {
   Observer& observer;
   const Annotate* annotate = nullptr;     ///< if null, copies keep the source's metadata
   BandwidthLimiter* bandwidth = nullptr;  ///< if set, replaces `TransferOptions::bandwidth`
-  SourceReader reader = {};               ///< see `Copier::use_reader`
 };
 
 /// Copies whole objects from one store to another, using the first method that applies:
@@ -80,16 +57,6 @@ class Copier {
   Copier(Copier&&) = delete;
   ~Copier();
 
-  /// Makes later copies of multipart objects use multipart uploads regardless of size, to preserve
-  /// the ETag. `part_sizes` is the source's layout (see `part_sizes_of`), or empty to guess it.
-  void keep_etag(std::vector<Bytes> part_sizes);
-  /// Makes later calls of `copy_if` read the source with one GET, so that a copy completes even if
-  /// the source is replaced meanwhile. Such a copy is neither parallel nor resumable.
-  void use_single_get();
-  /// Like `use_single_get`, but the next copy reads `source`, the response to such a GET.
-  void use_opened(GetResult source);
-  /// Makes later copies read through `reader`. `copy_if` then streams even within one service.
-  void use_reader(SourceReader reader);
   /// Copies the listed source object `entry` to `target_key` and returns the bytes transferred,
   /// which are also added to `progress.bytes`. Afterwards the target holds either its previous
   /// version or a version that the source had during the call. A single-request server-side copy
@@ -100,19 +67,6 @@ class Copier {
   /// - precondition_failed if `replaced` is not met.
   [[nodiscard]] Task<Bytes> copy(const Context& context, const ListEntry& entry,
                                  const std::string& target_key, const Precondition& replaced = {});
-  /// Sends a HEAD to the source, then copies exactly that version server-side if `fits` accepts it.
-  /// `known`, if set, replaces the HEAD. The result of a copy in parts has no ETag.
-  /// Errors: as for `copy`; precondition_failed from the source if `fits` rejects the version.
-  [[nodiscard]] Task<Copied> copy_in_service(const Context& context, const ListEntry& entry,
-                                             const std::string& target_key,
-                                             const SourcePredicate& fits,
-                                             const ObjectInfo* known = nullptr);
-  /// Copies an object if `guard` allows. A small object takes one GET and one PUT; a multipart copy
-  /// adds a HEAD of each side. Errors: as for `copy`; precondition_failed from the source if
-  /// `guard.fits` rejects the version or the source changes between two parts, or from the target
-  /// if `guard.target` is not met.
-  [[nodiscard]] Task<Copied> copy_if(const Context& context, const ListEntry& entry,
-                                     const std::string& target_key, const CopyGuard& guard);
 
  private:
   struct Impl;

@@ -49,9 +49,6 @@ struct Incoming {
   std::function<void()> interrupt = {};
   /// Returns the checksum that the write's Attributes await, once `body` has been read to its end.
   std::function<std::string()> digest = {};
-  /// If set, called with the object's label when a primary on this node has stored the object and
-  /// begins to wait for its targets. The write can still fail, or be repeated at the next primary.
-  std::function<void(const std::string& label)> on_stored = {};
 };
 
 /// An incoming body whose first bytes have been read into memory.

@@ -71,8 +71,7 @@ class PartsCopy {
         plan_(std::move(plan)),
         multipart_(*params.stores.target.multipart()),
         // Ceph RGW decodes the source of a part twice, and so would copy another object.
-        in_service_(same_service(params.stores) && !params.must_stream &&
-                    !source.key.contains('%')),
+        in_service_(same_service(params.stores) && !source.key.contains('%')),
         checkpoint_(params.resources.world, params.options.state_directory,
                     params.stores.source.identity().location + "/" + source.key,
                     params.stores.target.identity().location + "/" + target_key),
@@ -153,10 +152,7 @@ class PartsCopy {
 
   /// Sends a GET to the source. An "invalid range" error means that the source object has shrunk.
   Task<GetResult> get(const GetOptions& options) {
-    const auto& read = params_.resources.reader.get;
-    auto getting =
-        read ? read(context_, options) : params_.stores.source.get(context_, source_.key, options);
-    auto got = co_await std::move(getting);
+    auto got = co_await params_.stores.source.get(context_, source_.key, options);
     if (got || got.error().code() != Code::invalid_argument) co_return got;
     const std::string& name = got.error().service_code();
     const bool is_shorter = name.empty() || name == "InvalidRange";
@@ -165,8 +161,6 @@ class PartsCopy {
   }
 
   [[nodiscard]] bool may_be_appended_to() const {
-    // A longer file may also be another version that merely starts with the same bytes.
-    if (!params_.version.empty()) return false;
     return params_.stores.source.capabilities().keeps_modified && !in_service_ && source_.size > 0;
   }
 
@@ -419,11 +413,6 @@ Result<std::vector<Plan>> plans_for(const PartsCopyParams& params, const ObjectI
   const Capabilities& to = params.stores.target.capabilities();
   std::vector<Plan> plans;
   const auto token = from.etag_is_md5 ? ContentEtag::parse(info.etag) : std::nullopt;
-  const auto given_layout =
-      token ? layout_from_part_sizes(info.size, params.part_sizes) : std::nullopt;
-  if (given_layout && given_layout->count() == token->parts && fits(*given_layout, to)) {
-    return std::vector<Plan>{{*given_layout, !to.put_returns_md5, true}};
-  }
   const bool has_even_parts = info.part_size != Bytes{0};
   if (token && token->parts > 0 && has_even_parts) {
     const std::vector<Bytes> sizes = info.part_size ? std::vector<Bytes>{*info.part_size}
@@ -465,10 +454,6 @@ Error parts_mismatch(const ObjectInfo& source) {
 Task<Bytes> copy_in_parts(const Context& context, const PartsCopyParams& params,
                           const std::string& source_key, const std::string& target_key) {
   GODWIT_CO_TRY(const ObjectInfo info, co_await params.stores.source.head(context, source_key));
-  if (!params.version.empty() && info.etag != params.version) {
-    co_return fail(Error(Code::precondition_failed, "the source was replaced")
-                       .at(location_of(params.stores.source, "get", source_key)));
-  }
   GODWIT_CO_TRY(std::vector<Plan> plans, plans_for(params, info));
   Bytes moved = 0;
   for (std::size_t i = 0; i < plans.size(); ++i) {

@@ -17,11 +17,6 @@ struct PartsCopyParams {
   CopyResources resources;
   BandwidthLimiter& bandwidth;
   const Precondition& replaced;
-  /// The required source ETag. Empty accepts the version current at the start of the copy, and
-  /// lets a source file grow during the copy.
-  std::string version = {};
-  std::vector<Bytes> part_sizes = {};  ///< see Copier::keep_etag
-  bool must_stream = false;            ///< even within one service
 };
 
 /// Returns the put options that preserve `info`'s metadata, mtime, permissions and MD5-based ETag.
@@ -36,7 +31,7 @@ struct PartsCopyParams {
 /// failure or cancellation keeps the upload and checkpoint; other failures abort the upload. An
 /// upload that was aborted externally is a transient failure, and the next attempt starts a new
 /// upload.
-/// Errors: as for Copier::copy; precondition_failed if the source's ETag is not `params.version`.
+/// Errors: as for Copier::copy.
 [[nodiscard]] Task<Bytes> copy_in_parts(const Context& context, const PartsCopyParams& params,
                                         const std::string& source_key,
                                         const std::string& target_key);

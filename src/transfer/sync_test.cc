@@ -224,24 +224,14 @@ TEST_F(SyncTest, a_dry_run_changes_nothing_and_reports_everything) {
 }
 
 TEST_F(SyncTest, a_refused_part_layout_is_replaced_by_a_portable_layout) {
-  const test::PartRules rules{.needs_equal_parts = true};
+  const test::PartRules rules{.max_number = 1000};
   test::StrictParts strict(std::move(target), rules);
-  const PutOptions none;
-  const UploadId upload = run(source->multipart()->create(context, "k", none)).value();
-  const std::vector parts = {run(test::put_part(context, *source, upload, {1, 0}, "a")).value(),
-                             run(test::put_part(context, *source, upload, {2, 1}, "bc")).value()};
-  const ListEntry entry{
-      .key = "k",
-      .size = 3,
-      .etag = run(source->multipart()->complete(context, upload, parts, none)).value().etag};
-  Copies copies(world, {});
-  for (const std::string key : {"from ranges", "from one get"}) {
-    Copier copier = copies.between({*source, strict});
-    copier.keep_etag({1, 2});
-    if (key == "from one get") copier.use_single_get();
-    EXPECT_TRUE(run(copier.copy_if(context, entry, key, {}))) << key;
-    EXPECT_EQ(get(strict, key), "abc");
-  }
+  const std::string body(10'001, 'x');  // in 1,001 parts
+  put(*source, "k", body);
+  const ListEntry entry{.key = "k", .size = body.size()};
+  Copies copies(world, {.multipart_threshold = 1, .part_size = 10});
+  EXPECT_TRUE(run(copies.between({*source, strict}).copy(context, entry, "k")));
+  EXPECT_EQ(get(strict, "k"), body);
   EXPECT_TRUE(run(strict.list(context, "")).value().empty());
 }
 

@@ -46,8 +46,6 @@ class BlockReader {
 
   /// Returns the number of bytes that `read` has yet to return.
   [[nodiscard]] Bytes wanted() const { return wanted_; }
-  /// Returns true if the body is at the start of the next block.
-  [[nodiscard]] bool is_at_end() const { return before_ + wanted_ + after_ == 0; }
 
   /// Reads at least `min_size` bytes. The call that would return the last bytes checks the block.
   /// REQUIRES: `min_size` <= `into.size()` <= `wanted()`.
@@ -104,17 +102,16 @@ class VerifiedBody final : public Body {
         blocks_(std::move(blocks)),
         range_(range),
         md5_(std::move(verification.expected.md5)),
-        others_(std::move(verification.others)),
         release_(verification.release) {}
 
   Task<std::size_t> read(MutableByteSpan into) override {
     // A store can report a file that has changed only at the end of its body.
-    const bool is_intact = next_ == blocks_.size() && held_.empty() && !last_damaged_;
+    const bool is_intact = next_ == blocks_.size() && held_.empty();
     return is_intact ? source_->read(into) : read_verified(into);
   }
 
   Result<void> rewind() override {
-    if (last_damaged_) return Body::rewind();
+    if (!source_) return Body::rewind();
     next_ = 0;
     held_ = {};
     reader_.reset();
@@ -139,15 +136,11 @@ class VerifiedBody final : public Body {
     const Bytes limit = is_whole ? wanted : std::min<Bytes>(wanted, 1);
     Result<std::size_t> count = co_await reader_->read(space, limit);
     if (!count) {
-      if (!is_unreadable(count.error())) co_return count;
-      note_damage();
-      bool is_replaced = false;
-      if (is_whole && others_) is_replaced = co_await read_elsewhere(space);
-      if (!is_replaced) {
+      if (is_unreadable(count.error())) {
+        reader_.reset();
         source_.reset();
-        co_return count;
       }
-      count = wanted;
+      co_return count;
     }
     if (*count == wanted) {
       reader_.reset();
@@ -165,43 +158,14 @@ class VerifiedBody final : public Body {
     return count;
   }
 
-  /// Gives up a source that has failed, or that has two damaged blocks in a row. Otherwise the next
-  /// block comes from the source again, because the other copies may be far away.
-  void note_damage() {
-    const bool is_hopeless = !reader_->is_at_end() || (next_ > 0 && last_damaged_ == next_ - 1);
-    reader_.reset();
-    if (is_hopeless) source_.reset();
-    last_damaged_ = next_;
-    if (others_) others_->report_damage();
-  }
-
-  /// Fills `into` from the first other copy whose current block is intact. That copy replaces a
-  /// source that was given up. Returns false if there is no such copy.
-  asio::awaitable<bool> read_elsewhere(MutableByteSpan into) {
-    const Block& block = blocks_[next_];
-    const ByteRange range{block.offset, (source_ ? block : blocks_.back()).end() - block.offset};
-    while (range.size > 0) {
-      std::unique_ptr<Body> copy = co_await others_->open_next(range);
-      if (!copy) break;
-      BlockReader reader(world_, *copy, block, range_, md5_);
-      if (!co_await reader.read(into, into.size())) continue;
-      if (!source_) source_ = std::move(copy);
-      world_.mark("a damaged block is read from another copy");
-      co_return true;
-    }
-    co_return false;
-  }
-
   World& world_;
-  std::unique_ptr<Body> source_;  ///< null after a block that no copy could supply
+  std::unique_ptr<Body> source_;  ///< null after a damaged block
   const std::vector<Block> blocks_;
   const ByteRange range_;
   const std::string md5_;
-  const std::unique_ptr<OtherCopies> others_;
   const Release release_;
   std::size_t next_ = 0;               ///< the index of the first block that is not verified yet
   std::optional<BlockReader> reader_;  ///< of that block, once its reading has begun
-  std::optional<std::size_t> last_damaged_;
   std::vector<std::byte> buffer_;
   ByteSpan held_;  ///< the verified bytes in `buffer_` that have yet to be returned
 };

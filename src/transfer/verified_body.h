@@ -30,27 +30,16 @@ struct Checksums {
   [[nodiscard]] bool is_coarse(Bytes size) const;
 };
 
-/// The copies from which a read may take a damaged block.
-class OtherCopies {
- public:
-  virtual ~OtherCopies() = default;
-  /// Reports that the copy being read has a damaged block, and starts a new search for the others.
-  virtual void report_damage() = 0;
-  /// Opens `range` of the next copy. Returns null if no other copy is reachable.
-  [[nodiscard]] virtual asio::awaitable<std::unique_ptr<Body>> open_next(ByteRange range) = 0;
-};
-
 enum class Release : std::uint8_t {
   /// Returns only verified bytes. Falls back to `at_once` for over 8 MiB of one block.
   after_check,
-  /// Holds back only the last bytes of each block, which then cannot be replaced. Suits a copy to a
+  /// Holds back only the last bytes of each block. Suits a copy to a
   /// store, which discards a failed body, and must see steady progress on a slow link.
   at_once
 };
 
 struct Verification {
   Checksums expected;
-  std::unique_ptr<OtherCopies> others = {};  ///< may be null
   Release release = Release::after_check;
 };
 

@@ -72,31 +72,6 @@ TEST(BlockChecksums, that_are_truncated_are_unknown) {
   EXPECT_TRUE(BlockChecksums::decode(text).blocks().empty());
 }
 
-/// The other copies of an object, and their use.
-struct CopiesLog {
-  std::vector<std::string> copies = {};
-  int reports = 0;
-  Bytes opened = 0;
-};
-
-class CopiesInMemory final : public OtherCopies {
- public:
-  explicit CopiesInMemory(CopiesLog& log) : log_(log) {}
-  void report_damage() override {
-    ++log_.reports;
-    next_ = 0;
-  }
-  asio::awaitable<std::unique_ptr<Body>> open_next(ByteRange range) override {
-    if (next_ == log_.copies.size()) co_return nullptr;
-    log_.opened += range.size;
-    co_return std::make_unique<MemoryBody>(log_.copies[next_++].substr(range.offset, range.size));
-  }
-
- private:
-  CopiesLog& log_;
-  std::size_t next_ = 0;
-};
-
 /// The parameter is the size of the reader's buffer.
 class VerifiedBodyTest : public testing::TestWithParam<Bytes> {
  protected:
@@ -109,9 +84,7 @@ class VerifiedBodyTest : public testing::TestWithParam<Bytes> {
     for (const Bytes offset : offsets) bytes[offset] ^= 1;
     return bytes;
   }
-  Verification verification() {
-    return {expected_, std::make_unique<CopiesInMemory>(others_), release_};
-  }
+  Verification verification() { return {expected_, release_}; }
   /// Reads `body` into `received_`. Returns false after an error, which must be corrupted.
   bool drain(Body& body) {
     received_.clear();
@@ -142,18 +115,20 @@ class VerifiedBodyTest : public testing::TestWithParam<Bytes> {
   const std::string good_ = numbered_bytes(3 * kBlock + 100);
   Checksums expected_{blocks_in(good_)};
   Release release_ = Release::after_check;
-  CopiesLog others_{{good_}};
   std::string received_;
 };
 
 INSTANTIATE_TEST_SUITE_P(Buffers, VerifiedBodyTest, testing::Values(50'000, kBlock));
 
-TEST_P(VerifiedBodyTest, every_range_is_right_wherever_the_damage_is) {
+TEST_P(VerifiedBodyTest, a_range_fails_only_if_one_of_its_blocks_is_damaged) {
   for (const Bytes flip : {kBlock - 1, kBlock, good_.size() - 1}) {
     for (const Bytes offset : {Bytes{0}, kBlock - 1, kBlock, good_.size() - 1}) {
       for (const Bytes size : {Bytes{2}, kBlock, ~Bytes{0}}) {
-        ASSERT_TRUE(read(damaged_at({flip}), ByteRange{offset, size}));
-        ASSERT_TRUE(received_ == good_.substr(offset, size))
+        const std::string wanted = good_.substr(offset, size);
+        const bool is_hit = offset / kBlock <= flip / kBlock &&
+                            flip / kBlock <= (offset + wanted.size() - 1) / kBlock;
+        ASSERT_EQ(read(damaged_at({flip}), ByteRange{offset, size}), !is_hit);
+        ASSERT_TRUE(is_hit ? wanted.starts_with(received_) : received_ == wanted)
             << flip << ' ' << offset << ' ' << size;
       }
     }
@@ -164,28 +139,15 @@ TEST_P(VerifiedBodyTest, a_small_range_needs_at_most_two_blocks) {
   EXPECT_EQ(widened({ByteRange{kBlock, 4 * kKiB}}, expected_.crcs).range->size, kBlock);
   EXPECT_EQ(widened({ByteRange{kBlock - 1, 4 * kKiB}}, expected_.crcs).range->size, 2 * kBlock);
   EXPECT_TRUE(read(damaged_at({0, 2 * kBlock}), ByteRange{kBlock, 4 * kKiB}));
-  EXPECT_EQ(others_.reports, 0);
 }
 
-TEST_P(VerifiedBodyTest, only_the_damaged_block_comes_from_a_copy_that_is_damaged_elsewhere) {
-  others_.copies = {damaged_at({kBlock + 1}), damaged_at({0, 2 * kBlock})};
-  EXPECT_TRUE(read(damaged_at({kBlock})) && received_ == good_);
-  EXPECT_EQ(others_.opened, 2 * kBlock);
-}
-
-TEST_P(VerifiedBodyTest, a_source_that_is_damaged_throughout_is_replaced) {
-  EXPECT_TRUE(read(std::string(good_.size(), '\0')) && received_ == good_);
-  EXPECT_EQ(others_.reports, 2);
-}
-
-TEST_P(VerifiedBodyTest, a_source_that_ends_early_is_replaced) {
+TEST_P(VerifiedBodyTest, a_source_that_ends_early_is_damaged) {
   GetResult got{{.size = good_.size()}, std::make_unique<MemoryBody>(good_.substr(0, kBlock + 9))};
   verify_whole(world_, got, verification());
-  EXPECT_TRUE(drain(*got.body) && received_ == good_);
+  EXPECT_FALSE(drain(*got.body));
 }
 
-TEST_P(VerifiedBodyTest, no_byte_of_a_block_without_a_good_copy_is_returned) {
-  others_.copies = {damaged_at({kBlock + 5})};
+TEST_P(VerifiedBodyTest, no_byte_of_a_damaged_block_is_returned) {
   EXPECT_FALSE(read(damaged_at({2 * kBlock - 1})));
   EXPECT_TRUE(received_ == good_.substr(0, kBlock));
 }
@@ -194,7 +156,6 @@ TEST_P(VerifiedBodyTest, a_copy_never_receives_the_end_of_a_damaged_block) {
   release_ = Release::at_once;
   EXPECT_FALSE(read(damaged_at({0})));
   EXPECT_LT(received_.size(), kBlock);
-  EXPECT_EQ(others_.reports, 1);
   EXPECT_TRUE(read(good_) && received_ == good_);
 }
 
@@ -205,7 +166,8 @@ TEST_P(VerifiedBodyTest, an_object_of_the_wrong_size_is_damaged) {
 
 TEST_P(VerifiedBodyTest, an_md5_verifies_a_range_too) {
   expected_ = {.md5 = to_hex(md5(as_bytes(good_)))};
-  EXPECT_TRUE(read(damaged_at({kBlock}), ByteRange{kBlock, 9}));
+  EXPECT_FALSE(read(damaged_at({0}), ByteRange{kBlock, 9}));
+  EXPECT_TRUE(read(good_, ByteRange{kBlock, 9}));
   EXPECT_EQ(received_, good_.substr(kBlock, 9));
 }
 

@@ -35,12 +35,6 @@ Context Context::with_permit(std::shared_ptr<WritePermit> permit) const {
   return child;
 }
 
-Context Context::with_metered_call(std::weak_ptr<MeteredCall> call) const {
-  Context child = *this;
-  child.metered_call_ = std::move(call);
-  return child;
-}
-
 Context Context::with_trace(std::shared_ptr<Trace> trace) const {
   Context child = *this;
   if (trace) child.trace_ = std::move(trace);

@@ -12,7 +12,6 @@
 
 namespace godwit {
 
-class MeteredCall;
 class Trace;
 class Tracer;
 
@@ -53,8 +52,6 @@ class Context {
   [[nodiscard]] RetryBudget* retry_budget() const { return retry_budget_.get(); }
   /// Returns null unless another process has forwarded the request.
   [[nodiscard]] WritePermit* permit() const { return permit_.get(); }
-  /// Returns the store call, if any, to which a transport reports moving bytes (progress.h).
-  [[nodiscard]] const std::weak_ptr<MeteredCall>& metered_call() const { return metered_call_; }
   /// Returns the log ID of the client request or background task, such as "job-7", or "" if unset.
   [[nodiscard]] std::string_view request_id() const;
   /// Returns the object that has the request's ID and collects its stages (trace.h), or null.
@@ -65,7 +62,6 @@ class Context {
   [[nodiscard]] Context with_cancel(CancelToken cancel) const;
   [[nodiscard]] Context with_retry_budget(std::shared_ptr<RetryBudget> budget) const;
   [[nodiscard]] Context with_permit(std::shared_ptr<WritePermit> permit) const;
-  [[nodiscard]] Context with_metered_call(std::weak_ptr<MeteredCall> call) const;
   /// Returns a copy that belongs to `trace`. A null `trace` keeps the current one.
   [[nodiscard]] Context with_trace(std::shared_ptr<Trace> trace) const;
   /// Returns a copy with the request ID `id`, which collects no stages. An empty `id`, or the
@@ -84,7 +80,6 @@ class Context {
   std::shared_ptr<RetryBudget> retry_budget_;
   std::shared_ptr<Trace> trace_;
   std::shared_ptr<WritePermit> permit_;
-  std::weak_ptr<MeteredCall> metered_call_;
 };
 
 /// Returns the time until the clock reaches the next multiple of `interval`. Periodic tasks use

@@ -8,7 +8,6 @@ std::optional<std::string> test_hook_variable([[maybe_unused]] TestHook hook) {
     case TestHook::lifecycle_day: return "GODWIT_TEST_LIFECYCLE_DAY";
     case TestHook::max_events: return "GODWIT_TEST_MAX_EVENTS";
     case TestHook::ample_space: return "GODWIT_TEST_AMPLE_SPACE";
-    case TestHook::core: return "GODWIT_TEST_CORE";
     case TestHook::loss_pause: return "GODWIT_TEST_LOSS_PAUSE";
   }
 #endif

@@ -14,7 +14,6 @@ enum class TestHook : std::uint8_t {
   lifecycle_day,  ///< the duration of a day in lifecycle rules
   max_events,     ///< the maximum number of undelivered event notifications
   ample_space,    ///< the free space above which a disk is never reported as nearly full
-  core,           ///< "log" runs each group with a primary on the log (decision 85)
   loss_pause,     ///< replaces `failover_write_pause` in every group
 };
 

@@ -15,8 +15,8 @@ inline constexpr Duration kTimeToLock = std::chrono::seconds(3);
 /// must start before that deadline, so a failed write never replaces its client's next write. A
 /// node that passes the request on issues a permit that ends no later than its own.
 ///
-/// The sender extends the permit while it awaits the response, either by itself
-/// (primary/routing/request_forwarder.h) or when a subclass asks (http/permits.h).
+/// The sender extends the permit while it awaits the response, when a subclass asks
+/// (http/permits.h).
 /// Thread-safe, provided that all calls of `extend` are on one thread.
 class WritePermit {
  public:

@@ -497,21 +497,10 @@ def restored(round_, seconds, rng):
         time.sleep(seconds)
         with daemon.lock:
             with round_.quiesce():
-                wait_for_marker(store)
                 daemon.kill()
                 store.restore_backup()
             cluster.log(f"{daemon} was killed, {name} restored from that copy")
             restart(daemon)
-
-
-def wait_for_marker(store):
-    """Waits for the daemon to update .godwit/group, the marker by which it detects a rollback.
-
-    A backup with the latest marker is indistinguishable from the store (docs/reference/limits.md). The
-    timeout is not an error: the marker changes only after the store has changed.
-    """
-    with contextlib.suppress(AssertionError):
-        eventually(store.has_new_marker, timeout=10)
 
 
 # Faults of directories.
@@ -576,8 +565,7 @@ def set_back(store):
     store.back_up()
     yield
     with store.quiesce():
-        wait_for_marker(store)
-        store.restore_backup()
+        store.restore_backup_in_place()
 
 
 @store_fault(("file", "rocksdb"), applies=with_small_disks)

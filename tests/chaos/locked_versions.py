@@ -14,7 +14,6 @@ from chaos.faults import send_command
 from chaos.gateway_clients import REFUSALS, GatewayClient, field
 from chaos.guarantees import SIZES, UPLOAD_SHARE, GuaranteesRound, outcome_of
 from chaos.load import make_body, name_of
-from chaos.stores import IS_ON_LOG
 from support.linearizability import ANY, Kind, Outcome
 from support.wait import eventually
 
@@ -230,8 +229,7 @@ class VersionsRound(GuaranteesRound):
         current = latest[0] if latest and latest[0] != MARKER else None
         self.wait_for_stores("diverged", key, current, self.format_history(key))
         for name, store in self.cluster.stores.items():
-            folder = ".godwit/bodies/" if IS_ON_LOG else f".godwit/versions/{key}/"
-            older = map(name_of, store.read_prefix(folder).values())
+            older = map(name_of, store.read_prefix(".godwit/bodies/").values())
             if missing := set(final.values()) - {MARKER, current or MARKER, *older}:
                 self.cluster.violation(f"diverged: {name} lacks {missing} of {key}",
                                        self.format_history(key))

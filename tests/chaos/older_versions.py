@@ -2,7 +2,7 @@
 
 An acknowledged put that is no longer current was replaced or has lost a conflict. For
 `keep_versions` seconds, its value must be an older version in every store, or be in the conflict
-archive of one store.
+archive of one store. In a group without a primary, one store suffices for a version too.
 
 The time of the replacement is not observable, but lies between two bounds:
 

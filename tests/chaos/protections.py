@@ -20,7 +20,6 @@ from chaos.guarantees import GuaranteesRound
 from chaos.load import make_body
 from chaos.locked_versions import (LOCK_DOCUMENTS, MARKER, VersionsClient, VersionsRound,
                                    acknowledged, check_versions)
-from chaos.stores import IS_ON_LOG
 from support.linearizability import Outcome
 from support.wait import eventually
 
@@ -282,7 +281,7 @@ class ProtectionsRound(GuaranteesRound):
 
     def check_final_values(self):
         """Makes each region the primary in turn, so that its own catalog is checked."""
-        states, self.archived = {}, self.read_archives()
+        states, self.archived = {}, self.read_review_items()
         for name in sorted(self.cluster.names, key=lambda name: name != self.cluster.primary):
             eventually(lambda name=name: self.promote(name), timeout=self.options.recovery,
                        interval=0.2)
@@ -292,17 +291,6 @@ class ProtectionsRound(GuaranteesRound):
                 states[subject] = self.check(client, subject, states.get(subject), deadline)
             if self.cluster.violations:
                 return
-
-    def read_archives(self):
-        """Returns the set-aside values of each bucket."""
-        if IS_ON_LOG:
-            return self.read_review_items()
-        values = {}
-        for store in self.cluster.stores.values():
-            for name, body in store.read_prefix(".godwit/conflicts/").items():
-                if name.startswith("aside."):
-                    values.setdefault(name.split("/")[1], set()).add(etag_of(body) if body else MARKER)
-        return values
 
     def read_review_items(self):
         """Returns, for each bucket, the spare bodies that have the size of a set-aside write."""

@@ -6,6 +6,7 @@ import random
 import re
 import threading
 import time
+import urllib.parse
 from concurrent.futures import ThreadPoolExecutor
 
 from chaos.checker import Operation, check
@@ -17,6 +18,7 @@ from support.daemon import GROUP
 from support.wait import eventually
 
 DETECTION_TIME = 4  # Seconds for several health checks, which detect a replaced store.
+INSTALL_TIME = 60  # Seconds until the bodies of applied writes are in their final places.
 SWEEP_TIME = 20  # Seconds from the start of a sweep until all expired versions are deleted.
 
 
@@ -43,6 +45,7 @@ class Round:
         self.rolled_back = -math.inf    # When a data_dir was rolled back.
         self.restored = -math.inf       # When a data_dir was rolled back while targets lagged.
         self.emptied = -math.inf        # When a store may have lost data that only it held.
+        self.recovered = math.inf       # When the group was in sync after the last fault.
         self.pauses = []                # See causality.Excuses.
         self.quiesce_lock, self.is_quiesced = threading.RLock(), False
         self.faulty_stores, self.lock = set(), threading.Lock()
@@ -171,6 +174,7 @@ class Round:
         time.sleep(max(0, quiet - self.cluster.now()))
         begin = self.cluster.now()
         self.wait_until_quiesced(check_daemons=True)
+        self.recovered = self.cluster.now()
         self.cluster.log(f"waited {self.cluster.now() - begin:.1f} s for recovery")
 
     def check_stores(self):
@@ -184,6 +188,7 @@ class Round:
             values[key] = value
             self.load.record(key, Operation("read", value, begin, self.cluster.now(), final=True,
                                             details={"by": "the final check"}))
+            self.wait_for_primary(key, value)
             contents = {name: name_of(self.cluster.read_store(name, key))
                         for name in self.cluster.stores}
             if set(contents.values()) != {value}:
@@ -200,6 +205,9 @@ class Round:
             if unexpected:
                 self.cluster.violation(f"{store.name} has unexpected files: {unexpected[:5]}")
         return values
+
+    def wait_for_primary(self, key, value):
+        """Waits for the primary's own plain object, about which `caught_up` says nothing."""
 
     def check_etags(self, values):
         """Checks the ETags in every store, including stores that served no S3 client."""
@@ -236,14 +244,38 @@ class Round:
         return (not read.strict and "preference" in read.details and bool(self.replaced)
                 and read.details["from"] in {None, *self.replaced})
 
-    def losers(self):
-        """Returns (key, value) of all conflict losers, stored as .godwit/conflicts/WRITE/KEY.
+    def spares(self, store):
+        """Returns (key, value, size) of the store's bodies that are not under their keys' names."""
+        histories = [*self.load.history.items(), *self.cluster.versions.changes.items()]
+        keys = {each.value: key for key, history in histories for each in history if each.kind == "put"}
+        bodies = self.cluster.read_prefix(store, ".godwit/bodies/").values()
+        return {(keys[value], value, len(body)) for body in bodies if (value := name_of(body)) in keys}
 
-        KEY is that of an older version if a former primary had replaced the value.
-        """
-        return {(re.sub(r"^[^/]+/(\.godwit/versions/)?|/~[^/]+$", "", name), name_of(body))
-                for store in NAMES
-                for name, body in self.cluster.read_prefix(store, ".godwit/conflicts/").items()}
+    def review_items(self):
+        """Returns (key, size) of the archived puts."""
+        found = set()
+        for daemon in self.cluster.daemons:
+            after = ""
+            while items := daemon.node.get_json(f"{GROUP}/review?limit=1000&start_after={after}")["items"]:
+                found |= {(item["key"], item["size"]) for item in items
+                          if item["kind"] in ("conflict", "set_aside") and item["size"]}
+                after = urllib.parse.quote(items[-1]["id"], safe="")
+        return found
+
+    def losers(self):
+        """Returns (key, value) of the spares that have the key and the size of a review item."""
+        items, losers = self.review_items(), set()
+
+        def all_have_spares():
+            matches = {(key, value, size) for store in NAMES for key, value, size in self.spares(store)
+                       if (key, size) in items}
+            losers.update((key, value) for key, value, _ in matches)
+            return items == {(key, size) for key, _, size in matches}
+
+        # A small body leaves the log a moment later. A failover can leave an item without a body.
+        with contextlib.suppress(AssertionError):
+            eventually(lambda: not items or all_have_spares(), timeout=INSTALL_TIME, interval=0.5)
+        return losers
 
     def set_aside(self):
         """Returns the archived values, and those whose archive a fault may have destroyed."""
@@ -251,12 +283,31 @@ class Round:
             each.value for history in self.load.history.values() for each in history
             if each.kind == "put" and each.begin < self.emptied}
 
+    def listed_versions(self, store):
+        """Returns (key, value) of the older versions that the daemon lists, and reads from `store`."""
+        node, found = self.cluster.daemon_of(store).node, set()
+        for key in HOT + COLD:
+            for version in node.get_json(f"{GROUP}/versions?key={key}")["versions"]:
+                if "replaced" in version:
+                    query = urllib.parse.urlencode({"version": version["id"], "from": store})
+                    status, body = node.request("GET", f"{GROUP}/objects/{key}?{query}")
+                    if status == 200:
+                        found.add((key, name_of(body)))
+        return found
+
+    def older_versions(self, store, values, losers):
+        """Returns (key, value) of the listed versions, and of the replaced puts that still take space."""
+        versions = self.cluster.versions
+        acknowledged = {(key, each.value) for key, changes in versions.changes.items()
+                        for each in changes if each.outcome == "done"}
+        replaced = acknowledged - set(values.items()) - losers - versions.losers
+        return self.listed_versions(store) | (replaced & {each[:2] for each in self.spares(store)})
+
     def snapshot(self, values, losers=frozenset()):
-        """Returns a Snapshot of the older versions, stored as .godwit/versions/KEY/~ID."""
         begin = self.cluster.now()
-        older = {store: {(name.rpartition("/")[0], name_of(body)) for name, body in
-                         self.cluster.read_prefix(store, ".godwit/versions/").items()}
-                 for store in NAMES}
+        older = {store: self.older_versions(store, values, losers) for store in NAMES}
+        if self.options.topology != "primary_replica":  # Each store keeps only what it has replaced.
+            older = {"any store": set().union(*older.values())}
         snapshot = Snapshot(begin, self.cluster.now(), values, older, losers)
         self.cluster.versions.observe(snapshot)
         return snapshot
@@ -302,9 +353,8 @@ class Round:
         for key, message in problems[:1]:
             lines = sorted(self.cluster.versions.changes[key], key=lambda each: each.begin)
             for store in NAMES:
-                kept = self.cluster.read_prefix(store, f".godwit/versions/{key}/")
-                lines.append(f"{store} keeps " + ", ".join(
-                    f"{name_of(kept[name])} as {name}" for name in sorted(kept)))
+                kept = sorted(value for of, value, _ in self.spares(store) if of == key)
+                lines.append(f"{store} keeps {', '.join(kept)}")
             self.cluster.violation(f"{len(problems)} older versions are wrong; {key}: {message}",
                                    [*map(str, lines)])
 
@@ -333,6 +383,11 @@ class PrimaryRound(Round):
         if self.options.nodes and self.load.counts["moves"]:
             self.lost.add("primary")
         super().check_history()
+
+    def wait_for_primary(self, key, value):
+        with contextlib.suppress(AssertionError):  # The caller reports the difference.
+            eventually(lambda: name_of(self.cluster.read_store(self.cluster.primary, key)) == value,
+                       timeout=max(0, self.recovered + INSTALL_TIME - self.cluster.now()))
 
     def may_have_conflicts(self):
         return self.load.counts["moves"] > 0 or self.rolled_back > -math.inf

@@ -14,8 +14,6 @@ from support import fake_s3
 from support.memory_s3 import Object
 from support.relay import Relay
 
-MARKER = ".godwit/group"
-IS_ON_LOG = os.environ.get("GODWIT_TEST_CORE") == "log"
 SLOW_BYTES_PER_SECOND = 1_000_000
 MAX_REQUESTS_PER_SECOND = 40
 
@@ -89,10 +87,6 @@ class DirectoryStore:
         # cp fails if the daemon deletes a file during the copy.
         subprocess.run(["cp", "-a", self.path, self.aside], check=False)
 
-    def has_new_marker(self):
-        """Returns true if the daemon has rewritten .godwit/group since back_up()."""
-        return read_file(os.path.join(self.aside, MARKER)) != self.read(MARKER)
-
     def strip_backup(self):
         """Removes godwit's metadata (extended attributes) from the backup."""
         for folder, _, names in os.walk(self.aside):
@@ -102,6 +96,17 @@ class DirectoryStore:
 
     def restore_backup(self):
         self.move_back()
+
+    def restore_backup_in_place(self):
+        """Keeps the directory itself, because a running daemon refuses any other directory."""
+        self.wipe()
+        for name in sorted(os.listdir(self.aside), key=lambda name: name == ".godwit"):
+            source, destination = os.path.join(self.aside, name), os.path.join(self.path, name)
+            try:
+                os.rename(source, destination)
+            except OSError:  # The daemon has created the folder again.
+                exchange(source, destination)
+        shutil.rmtree(self.aside, ignore_errors=True)
 
     def files(self):
         """Yields the relative paths of all files outside .godwit."""
@@ -195,10 +200,6 @@ class BucketStore:
         with self.s3.memory.lock:
             self.backup = dict(self.bucket.objects)
 
-    def has_new_marker(self):
-        old = self.backup.get(MARKER)
-        return (old and old.body) != self.read(MARKER)
-
     def strip_backup(self):
         """Removes all metadata from the backup, as a round trip through a disk does."""
         self.backup = {key: Object(old.body, etag=old.etag) for key, old in self.backup.items()}
@@ -206,6 +207,8 @@ class BucketStore:
     def restore_backup(self):
         with self.s3.memory.lock:
             self.bucket.objects = self.backup
+
+    restore_backup_in_place = restore_backup
 
 
 def escaped_name(key):

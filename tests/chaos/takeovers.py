@@ -10,6 +10,7 @@ import http.client
 import itertools
 import os
 import random
+import re
 import shutil
 import signal
 import tempfile
@@ -249,12 +250,10 @@ class TakeoverCluster(ShardedGroup):
             list(pool.map(check, itertools.count(), list(load.history)))
 
     def has_delivered_events(self):
-        keys = []
-        for shard in self.store.list_objects_v2(Bucket=Minio.BUCKET, Prefix=".godwit/shards/",
-                                                Delimiter="/")["CommonPrefixes"]:
-            keys += self.store.list_objects_v2(
-                Bucket=Minio.BUCKET, Prefix=shard["Prefix"] + "system/events/").get("Contents", [])
-        assert not keys, f"undelivered events: {keys}"
+        for node in self.nodes:
+            metrics = node.request("GET", "/metrics")[1].decode()
+            waiting = re.findall(r"(?m)^godwit_s3_events_waiting{.*} [^0].*", metrics)
+            assert not waiting, f"undelivered events at {node.name}: {waiting}"
         return True
 
     def run_round(self, seed, fault):

@@ -15,9 +15,9 @@ from pathlib import Path
 import pytest
 from botocore.exceptions import BotoCoreError, ClientError
 
-from support.commands import read_tree
 from support.gateway import client_of
 from support.pages import ROOT, commands_of
+from support.plain_files import installed
 from support.podman import Engine, containers, inspect, podman
 from support.tools import find_tool
 from support.wait import eventually
@@ -144,9 +144,9 @@ def test_compose_loses_no_acknowledged_write_with_the_region_of_the_primary(shel
     eventually(lambda: shell("docker compose exec -T nyc3 godwit status --max-lag 0s"), interval=1)
     for region, s3 in clients.items():
         # A node may forward a read to the primary, so only its volume shows what the region holds.
-        stored = read_tree(volume(f"godwit_{region}") / "objects/demo")
-        assert [key for key, body in acknowledged.items() if stored.get(key) != body] == [], region
+        folder = volume(f"godwit_{region}") / "objects/demo"
         for key, body in acknowledged.items():
+            installed(folder / key, body)
             assert s3.get_object(Bucket="demo", Key=key)["Body"].read() == body
     print(f"{len(acknowledged)} acknowledged writes are in every region.")
 

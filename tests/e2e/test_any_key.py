@@ -131,6 +131,7 @@ def test_ceph_keeps_the_names_that_it_accepts_and_holds_all_other_keys(gateway, 
     assert_all_stores_hold(gateway, {"x/./y": b"old"})
     for key in KEYS:
         gateway.put(key, key.encode())
+    gateway.head_in_ceph("a//b")
     assert ceph.a.client.get_object(Bucket=gateway.ceph_bucket, Key="a//b")["Body"].read() == b"a//b"
     assert_all_stores_hold(gateway, {key: key.encode() for key in KEYS})
     gateway.daemon.verify()

@@ -35,7 +35,7 @@ def once(s3, matches, fault):
     faults = [fault]
     s3.rules.append(lambda request: matches(request) and faults and faults.pop())
     yield
-    eventually(lambda: not faults)  # The log changes the plain object after the response.
+    eventually(lambda: not faults)  # The plain object changes after the response.
 
 
 def read(daemon):

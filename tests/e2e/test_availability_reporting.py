@@ -6,14 +6,13 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from support.commands import unwrapped
-from support.cores import IS_ON_LOG
 from support.daemon import GROUP
 from support.fake_s3 import CREDENTIALS, FakeS3, hold_until, refuse
 from support.regions import Regions
 from support.relay import Relay
 from support.wait import eventually
 
-LARGE = bytes(100_000)  # Is an object of its own, even on the log.
+LARGE = bytes(100_000)  # Is too large to travel inside the log.
 
 
 def attention_kinds(status):
@@ -21,9 +20,8 @@ def attention_kinds(status):
 
 
 def test_a_version_that_cannot_expire_appears_in_status_log_and_metrics(daemon):
-    folder, work = (b"/bodies/", "delete replaced data") if IS_ON_LOG else (b"/versions/", "expire older versions")
     with FakeS3() as s3:
-        s3.rules.append(lambda request: "delete" in request.query and folder in request.body
+        s3.rules.append(lambda request: "delete" in request.query and b"/bodies/" in request.body
                         and refuse(403, "AccessDenied"))
         daemon.configure(stores={"a": s3.url(), "b": f"file://{daemon.home}/b"},
                          group='keep_versions = "10s"\nhealth_check_interval = "1s"\n')
@@ -31,8 +29,8 @@ def test_a_version_that_cannot_expire_appears_in_status_log_and_metrics(daemon):
         daemon.put("k", b"1")
         daemon.put("k", b"2")
         eventually(lambda: "background" in attention_kinds(daemon.status()))
-        assert f"cannot {work} at a" in unwrapped(daemon.cli("status", expect=1).stdout)
-        assert f"cannot {work}" in daemon.log()
+        assert "cannot delete replaced data at a" in unwrapped(daemon.cli("status", expect=1).stdout)
+        assert "cannot delete replaced data" in daemon.log()
         assert b'godwit_problem{kind="background"' in daemon.request("GET", "/metrics")[1]
         s3.rules.clear()
         eventually(lambda: not daemon.status()["attention"])
@@ -92,13 +90,10 @@ def test_a_full_target_replaces_a_lost_primary(daemon):
 
 
 @pytest.mark.quick
-def test_a_primary_that_fails_every_get_is_replaced_or_bypassed(daemon):
+def test_a_primary_that_fails_every_get_is_bypassed_and_reported(daemon):
     with with_buckets(daemon) as (a, _):
         a.rules.append(lambda request: request.method == "GET" and refuse(500, "InternalError"))
         eventually(lambda: daemon.request("GET", f"{GROUP}/objects/k")[0] == 200)
-        if not IS_ON_LOG:
-            assert daemon.status()["primary"] == "b"
-            return
 
         def is_reported_after_a_read():
             assert daemon.request("GET", f"{GROUP}/objects/k") == (200, b"x")

@@ -10,7 +10,6 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from botocore.exceptions import ClientError
 
-from support.cores import IS_ON_LOG
 from support.daemon import GROUP, break_store
 from support.gateway import KEY, client_of, etag_of, raises_s3_error
 from support.ports import reserve_port
@@ -205,10 +204,8 @@ def test_a_revocation_survives_the_loss_of_data_dir_while_a_target_lags(gateway,
     cli("key revoke app")
     gateway.daemon.stop()
     shutil.rmtree(gateway.daemon.data_dir)
-    if IS_ON_LOG:  # The pause survives too, so the target never catches up.
-        gateway.daemon.start()
-    else:
-        gateway.start(**OPTIONS)
+    # The pause survives too, so the target never catches up.
+    gateway.daemon.start()
     assert [each["name"] for each in cli("key list")] == [KEY]
     assert cli("key create app")[0]["secret"] != key["secret"]
 

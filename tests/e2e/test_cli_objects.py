@@ -9,7 +9,6 @@ import pytest
 
 from support.clock import instant_between_writes
 from support.commands import read_tree, summary, write_file
-from support.cores import IS_ON_LOG
 from support.daemon import GROUP, block_key, break_store
 from support.plain_files import installed
 from support.wait import eventually
@@ -84,27 +83,20 @@ def test_prune_removes_old_backups_from_the_targets_too(daemon, tmp_path):
     assert remaining == ["2", "3", "more/1"]
 
 
-def test_verify_reports_each_hole_once_and_leaves_no_alarm(daemon, tmp_path):
+def test_a_refused_name_is_no_hole_and_no_difference(daemon, tmp_path):
     cli = daemon.configure().start().wait_settled().cli
     for store in "bc":
         block_key(tmp_path / store, "dead")
         (tmp_path / store / "dead/in-the-way").unlink()
         os.mkfifo(tmp_path / store / "dead/no-object")
     daemon.put("dead", b"ours")
-    if IS_ON_LOG:  # A store keeps the body of a refused name, so there is no hole.
-        eventually(lambda: cli("review", expect=(0, 1)).stdout.count("dead_letter/") == 2)
-        assert [target["holes"] for target in daemon.status()["targets"]] == [0, 0]
-        for primary in "ba":
-            assert " dead" not in cli("jobs", "verify", "c", "--level", "content").stdout
-            assert "hole" not in cli("switchover", primary, "--yes").stdout
-            assert daemon.request("GET", f"{GROUP}/objects/dead?from=c") == (200, b"ours")
-        return
-    eventually(lambda: [target["holes"] for target in daemon.status()["targets"]] == [1, 1])
-    assert cli("jobs", "verify", "c", expect=1).stdout.count(" dead") == 1
-    differences = daemon.status()["targets"][-1]["last_comparison"]["differ"]
-    switched = cli("switchover", "b", "--yes").stdout
-    assert differences == 0 and switched.count("b has 1 hole") == 2
-    assert " dead" in cli("jobs", "verify", "c", expect=None).stdout  # Neither store lists the key.
+    # A store keeps the body of a refused name, so there is no hole.
+    eventually(lambda: cli("review", expect=(0, 1)).stdout.count("dead_letter/") == 2)
+    assert [target["holes"] for target in daemon.status()["targets"]] == [0, 0]
+    for primary in "ba":
+        assert " dead" not in cli("jobs", "verify", "c", "--level", "content").stdout
+        assert "hole" not in cli("switchover", primary, "--yes").stdout
+        assert daemon.request("GET", f"{GROUP}/objects/dead?from=c") == (200, b"ours")
 
 
 def test_review_lists_and_resolves_conflicts_and_dead_letters(daemon, tmp_path):
@@ -117,8 +109,7 @@ def test_review_lists_and_resolves_conflicts_and_dead_letters(daemon, tmp_path):
     def status_shows_both():
         status = cli("status", expect=1).stdout
         assert "do: godwit review --kind conflict --group g\n" in status
-        assert ("cannot install dead at b" if IS_ON_LOG
-                else "do: godwit review --kind dead_letter --store b --group g\n") in status
+        assert "cannot install dead at b" in status
         return True
 
     eventually(status_shows_both)
@@ -167,10 +158,8 @@ def test_review_restores_and_drops_the_losers_of_conflicts(daemon, tmp_path):
     assert [item["key"] for item in losers()] == ["one"]
     assert "did you mean 'b'?" in cli("review", "--store", "bb", expect=4).stderr
     break_store(tmp_path / "c")
-    if IS_ON_LOG:  # The primary has the items of all stores, so the list is complete.
-        assert [item["key"] for item in losers("--store", "c")] == ["one"]
-    else:
-        assert "c of g is unreachable" in cli("review", expect=3).stderr
+    # The primary has the items of all stores, so the list is complete.
+    assert [item["key"] for item in losers("--store", "c")] == ["one"]
 
 
 @pytest.mark.quick

@@ -1,5 +1,4 @@
 """Regions that share the output of `godwit init --nodes`, as docs/guides/primary-nodes.md shows."""
-import base64
 import contextlib
 import http.client
 import itertools
@@ -17,7 +16,6 @@ import pytest
 
 from support import etcd
 from support.commands import unwrapped
-from support.cores import IS_ON_LOG
 from support.daemon import NO_SPURIOUS_FAILOVER, block_key
 from support.gateway import KEY_SECTION
 from support.wait import DEFAULT_TIMEOUT, eventually
@@ -255,7 +253,7 @@ def test_a_region_is_added_and_removed_without_a_failed_request(cluster, kind):
 
 
 @pytest.mark.etcd
-def test_a_store_acknowledges_only_while_all_nodes_list_it(cluster):
+def test_a_store_acknowledges_until_no_node_lists_it(cluster):
     def acknowledgers():
         status, body = cluster["sgp1"].request("PUT", MAIN + "/objects/docs/key", b"1")
         assert status == 200, body
@@ -267,12 +265,9 @@ def test_a_store_acknowledges_only_while_all_nodes_list_it(cluster):
     cluster.cli("sgp1", "config", "reload")
     cluster.cli("nyc3", "config", "reload")
     cluster.launch("syd1")
-    if IS_ON_LOG:  # The group's state lists the store for fra1, which counts it as unreachable.
-        eventually(lambda: acknowledgers() == {"nyc3", "fra1", "syd1"})
-        eventually(lambda: cluster.targets("fra1").get("syd1", {}).get("health") == "unhealthy")
-    else:
-        eventually(lambda: "joining" in str(cluster.targets("sgp1")["syd1"]))
-        assert acknowledgers() == {"nyc3", "fra1"}
+    # The group's state lists the store for fra1, which counts it as unreachable.
+    eventually(lambda: acknowledgers() == {"nyc3", "fra1", "syd1"})
+    eventually(lambda: cluster.targets("fra1").get("syd1", {}).get("health") == "unhealthy")
     cluster.cli("fra1", "config", "reload")
     cluster.wait_for(cluster.nodes)
     eventually(lambda: acknowledgers() == {"nyc3", "fra1", "syd1"})
@@ -398,23 +393,20 @@ def test_every_admin_command_works_through_a_target(cluster):
 
     def administer(target, permit=b""):
         envelope = b"\0" * 5 + b"\3GET" + bytes([len(target)]) + target.encode() + b"\0" * 5  # http/envelope.cc
-        call, body = "admin/request", b""
-        if IS_ON_LOG:  # A frame with a Sender and a Forwarded<EnvelopeCall> of log/nodes/wire.h.
-            arguments = field(1, field(1, b"fra1")) + field(2, field(1, field(1, envelope)) + field(4, permit))
-            call, body = "admin", b"+%08d" % len(arguments) + arguments
+        # A frame with a Sender and a Forwarded<EnvelopeCall> of primary/nodes/wire.h.
+        arguments = field(1, field(1, b"fra1")) + field(2, field(1, field(1, envelope)) + field(4, permit))
+        body = b"+%08d" % len(arguments) + arguments
         with contextlib.closing(http.client.HTTPSConnection(nyc3.host, 7071, context=nyc3.tls)) as link:
-            link.request("POST", f"/main/nyc3/{call}", body,
+            link.request("POST", "/main/nyc3/admin", body,
                          {"Authorization": "Bearer " + cluster.secret("nodes_token"),
-                          "X-Godwit-Protocol": "1-999", "X-Godwit-From": "fra1",
-                          "X-Godwit-Arguments": base64.b64encode(envelope)})
+                          "X-Godwit-Protocol": "1-999", "X-Godwit-From": "fra1"})
             return link.getresponse().read()
 
     # The nodes' token authorizes only forwardable routes, and only for its own group.
     nyc3.tls.load_cert_chain(cluster.home / "fra1/node.pem")
-    permit = b""
-    if IS_ON_LOG:  # A permit has a deadline on the receiver's clock, whose process each response names.
-        process = re.search(rb"(?s)nyc3\x12.(\x08[\x80-\xff]*.)", administer("/"))[1]
-        permit = b"\x08\x01" + field(2, process + b"\x10" + b"\xff" * 8 + b"\x0f")
+    # A permit has a deadline on the receiver's clock, whose process each response names.
+    process = re.search(rb"(?s)nyc3\x12.(\x08[\x80-\xff]*.)", administer("/"))[1]
+    permit = b"\x08\x01" + field(2, process + b"\x10" + b"\xff" * 8 + b"\x0f")
     for target in ("/api/v1/keys", "/api/v1/groups/other/review", "/.call/buckets", "/.call/review"):
         assert b"cannot be forwarded" in administer(target, permit)
 

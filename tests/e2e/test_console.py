@@ -19,7 +19,9 @@ from support import sites
 from support.browser import ENTER, ESCAPE, Page, open_browser
 from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE, block_key, break_store
 from support.diverged import lost_in_a_failover
+from support.fake_s3 import CREDENTIALS, FakeS3, hold_until
 from support.gateway import client_of, raises_s3_error
+from support.plain_files import installed
 from support.programs import require
 from support.regions import Regions
 from support.wait import DEFAULT_TIMEOUT, eventually
@@ -191,16 +193,20 @@ def test_problems_of_all_groups_are_shown(page, daemon):
     page.wait_text("a primary", ".map")
 
 
-@pytest.mark.one_shard("blocks a path below .godwit/, and counts the objects of all shards")
+@pytest.mark.one_shard("counts the objects of all shards")
 def test_initial_sync_shows_its_progress(page, daemon):
     (daemon.home / "a").mkdir()
     for key in "xyz":
         (daemon.home / "a" / key).write_bytes(BODY)
-    block_key(daemon.home / "b", "z")
-    (daemon.home / "b/.godwit/holes").write_text("A hole would end the initial sync.")
-    daemon.configure().start()
-    page.visit()
-    page.wait_text("Initial sync: 2 of 3 objects", "[data-store=b]")
+    released = threading.Event()
+    with FakeS3() as s3:
+        s3.rules.append(lambda request: (request.method, request.key) == ("PUT", "z") and hold_until(released))
+        try:
+            daemon.configure(stores={"a": f"file://{daemon.home}/a", "b": s3.url()}).start(env=CREDENTIALS)
+            page.visit()
+            page.wait_text("Initial sync: 2 of 3 objects", "[data-store=b]")
+        finally:
+            released.set()
 
 
 # Failover.
@@ -323,13 +329,13 @@ def test_moves_of_the_primary_show_a_plan_and_need_confirmation(page, daemon):
 def test_failover_plan_lists_writes_at_risk(page, daemon):
     daemon.configure().start()
     page.visit()
-    plan = {"from": "a", "to": "b", "lacking": 30, "backfilled": 5, "exact": False,
-            "last_cut": "2020-06-15T12:00:00Z",
+    plan = {"from": "a", "to": "b", "lacking": 30, "exact": False,
+            "recovery_point": "2020-06-15T12:00:00Z",
             "at_risk": [{"key": f"<b>{i}", "removal": i == 0} for i in range(25)]}
     fake_responses(page, "/failover", f"() => ({json.dumps(plan)})")
     page.click("Fail over")
     page.click("Show the plan")
-    for part in ("b lacks 30 keys", "25 writes. <b>0 (delete)", "<b>19 and 5 more", "is unknown",
+    for part in ("b lacks 30 writes", "25 writes. <b>0 (delete)", "<b>19 and 5 more", "is unknown",
                  "Recovery point: 2020-06-1"):
         page.wait_text(part, "dialog")
 
@@ -586,11 +592,12 @@ def test_folder_is_restored_to_a_time(page, daemon):
     page.fill("newer", " ")
     plan_restore(page, before)
     page.wait_text("Restore 1 object and delete 1?", "dialog")
-    assert (daemon.home / "a/db/k").read_bytes() == b"oops"
+    assert daemon.request("GET", f"{GROUP}/objects/db/k") == (200, b"oops")
     page.click("Restore")
     page.wait_text("Restored 1 object and deleted 1.", "#toast")
-    assert (daemon.home / "a/db/k").read_bytes() == b"old"
-    assert not (daemon.home / "a/db/later").exists() and (daemon.home / "a/other").exists()
+    installed(daemon.home / "a/db/k", b"old")
+    installed(daemon.home / "a/other", b"oops")
+    eventually(lambda: not (daemon.home / "a/db/later").exists())
 
 
 def test_restore_follows_pages_and_explains_failures(page, daemon):
@@ -718,11 +725,11 @@ def test_access_key_is_created_changed_and_revoked(page, gateway):
 def test_conflict_is_restored_and_dropped(page, daemon):
     make_conflict(daemon.configure(group=MANUAL).start())
     page.visit("review")
-    page.click("Restore k at b")
+    page.click("Restore k at a")  # The primary lists the items of all stores.
     page.click("Restore")
     page.wait_text("Restored k.", "#toast")
-    assert (daemon.home / "a/k").read_bytes() == b"theirs"
-    page.click("Drop k from a")
+    installed(daemon.home / "a/k", b"theirs")
+    page.click("Drop k at a")
     page.confirm("deleted permanently", "Drop")
     page.wait_text("Nothing needs review")
     assert review_keys(daemon, "conflict") == []
@@ -749,7 +756,7 @@ def test_dead_letters_are_not_hidden_by_many_conflicts_and_are_retried(page, dae
     # The daemon's own retry can come first and remove the button.
     page.run_script("document.querySelector('[aria-label^=\"Retry one\"]')?.click()")
     eventually(lambda: page.count("tbody tr") == 1)
-    assert (daemon.home / "b/one").read_bytes() == BODY
+    installed(daemon.home / "b/one", BODY)
 
 
 def test_held_deletions_are_restored_or_applied(page, daemon):
@@ -766,7 +773,7 @@ def test_held_deletions_are_restored_or_applied(page, daemon):
     page.visit("review")
     page.click(f"Restore {kept} at a")
     page.wait_text(f"Restored {kept}.", "#toast")
-    assert (daemon.home / "a" / kept).read_bytes() == BODY
+    installed(daemon.home / "a" / kept, BODY)
     page.click(f"Drop {dropped} at a")
     page.confirm("deleted in the other regions", "Drop")
     eventually(lambda: not (daemon.home / "b" / dropped).exists())
@@ -931,4 +938,4 @@ def test_set_aside_writes_are_restored_by_folder(page, daemon):
     page.click("Restore all in photos/may/")
     page.confirm("Restore 2 writes?", "Restore")
     eventually(lambda: review_keys(daemon, "set_aside") == ["photos/june/1"])
-    assert (daemon.home / "b/photos/may/2").exists()
+    installed(daemon.home / "b/photos/may/2")

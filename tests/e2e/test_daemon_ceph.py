@@ -7,6 +7,7 @@ import botocore.config
 import pytest
 
 from support.daemon import GROUP, write_private
+from support.hooks import AMPLE_SPACE
 from support.wait import eventually
 from support.write_load import WriteLoad
 
@@ -92,7 +93,7 @@ def test_switchover_to_an_encrypted_store_and_back(daemon, godwit, ceph, bucket,
     daemon.start()
     bodies = {"text": b"line of a log\n" * 75_000, "noise": os.urandom(20 << 20)}
     write_all()
-    stored = ceph.b.read(bucket, "in/text")
+    stored = eventually(lambda: ceph.b.read(bucket, "in/text"))
     assert stored.startswith(b"GODWIT\r\x02k1\0")
     assert len(stored) < 100_000
     switch_and_read_all("b")
@@ -106,7 +107,7 @@ def test_switchover_to_an_encrypted_store_and_back(daemon, godwit, ceph, bucket,
 def test_environment_variables_alone_configure_a_group(daemon, ceph):
     source, destination = ceph.a.new_bucket("backups"), ceph.b.new_bucket("backups")
     daemon.start(env={
-        **{name: None for name in os.environ if name.startswith(("AWS_", "GODWIT_"))},
+        **{name: None for name in os.environ if name.startswith(("AWS_", "GODWIT_"))}, **AMPLE_SPACE,
         "DO_SPACES_KEY": ceph.a.access_key, "DO_SPACES_SECRET": ceph.a.secret_key,
         "PRIMARY_REGION": "region-a", "PRIMARY_ENDPOINT": ceph.a.endpoint, "PRIMARY_BUCKET": source,
         "SECONDARY_REGION": "region-b", "SECONDARY_ENDPOINT": ceph.b.endpoint,

@@ -7,7 +7,6 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from support.cores import IS_ON_LOG
 from support.daemon import GROUP, NO_SPURIOUS_FAILOVER, SLOW_PRIMARY_TOLERANCE, remove_store
 from support.fake_s3 import CREDENTIALS, FakeS3, hold_until
 from support.wait import eventually
@@ -15,10 +14,8 @@ from support.write_load import WriteLoad
 
 
 def assert_stored(path, bodies):
-    """Checks that the file has one of `bodies`. The log installs a write after the response."""
-    if IS_ON_LOG:
-        eventually(lambda: path.read_bytes() in bodies, ignoring=(FileNotFoundError,))
-    assert path.read_bytes() in bodies, path
+    """Waits until the file has one of `bodies`. A write is installed after the response."""
+    eventually(lambda: path.read_bytes() in bodies, ignoring=(FileNotFoundError,))
 
 
 @pytest.mark.quick

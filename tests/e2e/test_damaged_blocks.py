@@ -7,7 +7,6 @@ import botocore.exceptions
 import pytest
 
 from support.commands import write_file
-from support.cores import IS_ON_LOG
 from support.daemon import SLOW_PRIMARY_TOLERANCE, paths_below
 from support.diverged import lost_in_a_failover
 from support.gateway import MIB, noise
@@ -105,7 +104,6 @@ def test_a_new_store_never_receives_a_damaged_copy(disks, catalog):
     flip_a_bit(disks.home / "dir/k")
     if catalog == "lost":
         shutil.rmtree(disks.daemon.data_dir)
-        (disks.home / "dir/.godwit/catalogs").unlink(missing_ok=True)
     disks.stores["dir2"] = second
     disks.configure(group='mode = "async"\n')
     disks.daemon.start()
@@ -186,11 +184,7 @@ def test_a_damaged_write_that_awaits_review_is_not_restored(gateway):
         gateway.put("k", b"lost")
     eventually(lambda: daemon.status()["set_aside"] == 1)
     daemon.wait_settled()
-    if IS_ON_LOG:
-        copies = [only_older_version(gateway.home / store) for store in "ab"]
-    else:
-        copies = [path for path in paths_below(gateway.home) if "conflicts" in path.parts and path.name == "k"]
-    for path in copies:
+    for path in [only_older_version(gateway.home / store) for store in "ab"]:
         flip_a_bit(path, 0)
     refused = daemon.cli("review", "restore", "--prefix", "k", expect=None)
     assert "does not match its checksum" in refused.stdout + refused.stderr

@@ -8,7 +8,6 @@ import uuid
 
 import pytest
 
-from support.cores import IS_ON_LOG
 from support.daemon import SLOW_PRIMARY_TOLERANCE, remove_store
 from support.wait import eventually
 
@@ -118,7 +117,6 @@ def test_a_file_that_keeps_changing_counts_as_lag_and_is_replicated(daemon, tmp_
         eventually(lambda: lag_ms() > 1000)
         eventually(lambda: "external tools are writing 1 object;"
                    in daemon.cli("status", expect=(0, 1)).stdout)
-        eventually(lambda: IS_ON_LOG or "problem=cuts_voided" in daemon.log() or (tmp_path / "b/log").exists())
         pause = 0.1
         eventually((tmp_path / "b/log").exists)
     finally:
@@ -203,7 +201,7 @@ def test_held_removals_are_counted_and_an_operator_applies_them(daemon, tmp_path
     assert os.listdir(tmp_path / "b") == [".godwit"]
 
 
-def test_held_removals_outlast_a_restart(daemon, tmp_path, on_the_log):
+def test_held_removals_outlast_a_restart(daemon, tmp_path):
     daemon.configure(group=INOTIFY + "max_deletes_per_hour = 1\n").start()
     for number in range(4):
         daemon.put(f"k{number}")

@@ -4,7 +4,6 @@ import shutil
 
 import pytest
 
-from support.cores import IS_ON_LOG
 from support.daemon import GROUP
 from support.fake_s3 import CREDENTIALS, FakeS3, refuse
 from support.regions import GROUP as REGIONS_GROUP, Regions
@@ -158,8 +157,7 @@ def test_a_group_without_a_primary_counts_an_object_that_its_service_refuses(dae
         stores = {"a": service.url(), "b": f"file://{daemon.home}/b"}
         daemon.configure(stores=stores, topology="multi_primary").start(env=CREDENTIALS)
         eventually(lambda: has_files(daemon.home / "b", "public"))
-        # The log adopts the object from the listing, so the other store has a hole.
-        kind = "dead_letter" if IS_ON_LOG else "no_copy"
-        eventually(lambda: [item["key"] for item in daemon.get_json(f"{GROUP}/review?kind={kind}")["items"]]
+        # The group adopts the object from the listing, so the other store has a hole.
+        eventually(lambda: [item["key"] for item in daemon.get_json(f"{GROUP}/review?kind=dead_letter")["items"]]
                    == ["private"])
         daemon.cli("status", expect=1)

@@ -7,13 +7,10 @@ import threading
 
 import pytest
 
-from support.cores import IS_ON_LOG, old_core_only
 from support.daemon import GROUP
 from support.fake_s3 import CREDENTIALS, FakeS3, RateLimit, refuse
 from support.sick_disk import SickDisk
 from support.wait import eventually
-
-syncs_data_dir = old_core_only("the catalog is a cache of the log, and no write waits for its sync")
 
 
 @pytest.fixture
@@ -57,7 +54,7 @@ def test_a_write_to_a_hung_disk_times_out_and_never_replaces_a_later_write(daemo
     daemon.configure().start(env=disk.environment).wait_settled()
     daemon.put("first")
     with disk.fault("hung", daemon.home / hung):
-        expected = (200,) if IS_ON_LOG and hung == "data" else (503, 504)
+        expected = (200,) if hung == "data" else (503, 504)  # No write waits for the catalog's sync.
         assert request(daemon, "PUT", "key?timeout=1s", b"abandoned")[0] in expected
 
     eventually(lambda: request(daemon, "PUT", "key", b"later")[0] == 200)
@@ -79,45 +76,16 @@ def test_a_write_to_a_hung_rocksdb_times_out_and_never_replaces_a_later_write(da
     assert request(daemon.start(), "GET", "key") == (200, b"later")
 
 
-@syncs_data_dir
-def test_a_write_that_keeps_a_version_times_out_at_a_hung_data_dir(daemon, disk):
-    daemon.configure(group='keep_versions = "1h"\n').start(env=disk.environment).wait_settled()
-    daemon.put("key?mode=sync")
-    with disk.fault("hung", daemon.data_dir):
-        for _ in range(2):  # The second write finds the catalog stuck already.
-            assert request(daemon, "PUT", "key?timeout=1s", b"abandoned")[0] in (503, 504)
-
-    eventually(lambda: request(daemon, "PUT", "barrier?mode=sync", b"")[0] == 200)
-    assert request(daemon, "GET", "key") == (200, b"x")
-
-
-@syncs_data_dir
-def test_conditional_writes_and_completions_time_out_at_a_hung_data_dir(gateway, disk, monkeypatch):
+def test_no_kind_of_write_waits_for_a_hung_data_dir(gateway, disk, monkeypatch):
     start = functools.partial(gateway.daemon.start, env=disk.environment)
     monkeypatch.setattr(gateway.daemon, "start", start)
-    gateway.start(group='call_timeout = "2s"\n')
-    patiently = functools.partial(eventually, ignoring=[gateway.s3.exceptions.ClientError])
-    upload = patiently(lambda: gateway.create_upload("key"))
-    etag = patiently(lambda: gateway.upload_part(upload, 1, b"part"))
+    gateway.start(group='keep_versions = "1h"\n').put("key", b"old")
     with disk.fault("hung", gateway.daemon.data_dir):
-        for _ in range(2):  # The second write finds the catalog stuck already.
-            path = f"{GROUP}/objects/new?timeout=1s"
-            assert gateway.daemon.request("PUT", path, b"", {"If-None-Match": "*"})[0] in (503, 504)
-        with pytest.raises(gateway.s3.exceptions.ClientError):
-            gateway.complete_upload(upload, {1: etag})
-
-
-@syncs_data_dir
-def test_a_delete_that_timed_out_at_a_hung_data_dir_has_no_effect(daemon, disk):
-    daemon.configure().start(env=disk.environment).wait_settled()
-    daemon.put("key?mode=sync")
-    with disk.fault("hung", daemon.data_dir):
-        status, body = request(daemon, "DELETE", "key?timeout=1s")
-        assert (status, json.loads(body)["error"]["outcome"]) == (504, "not_applied")
-
-    daemon.put("barrier?mode=sync")
-    assert daemon.status()["in_doubt"] == 0
-    assert request(daemon, "GET", "key") == (200, b"x")
+        gateway.put("key", b"new")
+        gateway.upload("parts", [b"part"])
+        assert gateway.send_signed("PUT", "/bucket/absent", b"", {"If-None-Match": "*"})[0] == 200
+        gateway.s3.delete_object(Bucket="bucket", Key="key")
+    assert list(gateway.list_store("dir")) == ["absent", "parts"]
 
 
 def test_excess_writes_to_a_slow_disk_are_refused_while_reads_succeed(daemon, disk):
@@ -170,7 +138,7 @@ def test_a_delete_reaches_a_full_target_behind_failing_writes(daemon, target):
     for number in range(200):
         daemon.put(f"new/{number}")
     eventually(lambda: refusals() >= 400)
-    assert ("cannot install objects" if IS_ON_LOG else "cannot replicate a write yet") in daemon.log()
+    assert "cannot install objects" in daemon.log()
     assert request(daemon, "DELETE", "old")[0] == 200
     eventually(lambda: keys_of(target) == {f"new/{number}" for number in range(200)})
 
@@ -178,11 +146,10 @@ def test_a_delete_reaches_a_full_target_behind_failing_writes(daemon, target):
 @pytest.mark.parametrize("full", ["a", "b"])
 def test_a_delete_keeps_the_older_version_without_room_for_a_copy(mount_small_disk, daemon, full):
     def versions(store):
-        pattern = ".godwit/bodies/*/*/*" if IS_ON_LOG else ".godwit/versions/backup/*"
-        return list(directories[store].glob(pattern))
+        return list(directories[store].glob(".godwit/bodies/*/*/*"))
 
     directories = {name: daemon.home / name for name in "ab"}
-    directories[full] = mount_small_disk("disk", "5m" if IS_ON_LOG else "3m") / full  # The log has a reserve.
+    directories[full] = mount_small_disk("disk", "5m") / full  # The log has a reserve.
     daemon.configure(stores={name: f"file://{path}" for name, path in directories.items()},
                      group='keep_versions = "30d"\n').start()
     body = b"x" * 2_000_000
@@ -214,8 +181,8 @@ def test_a_reload_changes_the_bandwidth_limit_of_one_target(daemon):
 
     configure("1KiB").start().wait_settled()
     body = b"x" * 4_000_000  # More than an hour at the limit.
-    writes = {"large": body, "empty": b""}
-    for key in reversed(writes) if IS_ON_LOG else writes:  # On the log, no write overtakes another.
+    writes = {"empty": b"", "large": body}
+    for key in writes:  # No write overtakes another.
         daemon.put(key, writes[key])
         eventually((daemon.home / "b" / key).exists)
     eventually((daemon.home / "c/empty").exists)

@@ -5,7 +5,6 @@ import shutil
 import botocore.exceptions
 import pytest
 
-from support.cores import IS_ON_LOG
 from support.daemon import GROUP
 from support.gateway import MIB, b64, noise
 from support.plain_files import installed
@@ -120,14 +119,14 @@ def test_a_version_moves_without_room_for_its_data(gateway, disk, scheme, full, 
     gateway.crash_and_restart()  # RocksDB turns its log into tables.
     new = gateway.put("key", b"new")["VersionId"]
     gateway.daemon.wait_settled()
-    if IS_ON_LOG and full == "target":  # The overwrite has copied the large body into RocksDB's log.
+    if full == "target":  # The overwrite has copied the large body into RocksDB's log.
         gateway.crash_and_restart().daemon.wait_settled()
     filler = fill_disk(disk)
 
     delete(gateway, "key", VersionId=new)
     delete(gateway, "key", VersionId=delete(gateway, "key")["VersionId"])
     assert gateway.get("key") == LARGE
-    if IS_ON_LOG and full == "target":  # An encrypted store copies the bytes (decision 85), but serves them meanwhile.
+    if full == "target":  # An encrypted store copies the bytes, but serves them meanwhile.
         eventually(lambda: gateway.daemon.status()["targets"][0].get("is_full"))
         eventually(lambda: gateway.daemon.request("GET", f"{GROUP}/objects/key?from=target") == (200, LARGE))
         filler.unlink()

@@ -8,7 +8,6 @@ import shutil
 import pytest
 import urllib3
 
-from support.cores import IS_ON_LOG, old_core_only
 from support.daemon import GROUP
 from support.gateway import MIB, b64, etag_of, multipart_etag_of, noise, raises_s3_error
 from support.plain_files import installed
@@ -110,14 +109,13 @@ def test_clients_see_the_plaintext_even_if_only_one_coded_store_survives(gateway
     assert gateway.get("new", **key) == bodies["parts"] * 2
 
 
-def test_a_range_is_found_although_the_part_sizes_are_lost(gateway):
+def test_the_part_sizes_outlast_the_loss_of_data_dir(gateway):
     start(gateway)
     gateway.upload("k", [noise(5 * MIB + 1), TEXT], **SSE_S3, Metadata={"filler": "x" * 1800})
     gateway.daemon.stop()
     shutil.rmtree(gateway.daemon.data_dir)
     start(gateway)
-    # The log loses nothing with the data_dir.
-    assert len(gateway.get("k", PartNumber=1)) == 5 * MIB + 1 + (0 if IS_ON_LOG else len(TEXT))
+    assert len(gateway.get("k", PartNumber=1)) == 5 * MIB + 1
     assert gateway.get("k", Range=f"bytes={5 * MIB + 2}-{5 * MIB + 5}") == TEXT[1:5]
 
 
@@ -164,7 +162,7 @@ def test_a_plain_file_in_place_of_the_only_copy_leaves_a_hole(gateway):
     assert gateway.get("k") == TEXT
     path.unlink()
     path.write_bytes(b"planted")
-    with raises_s3_error(*((500, "InternalError") if IS_ON_LOG else (503, "ServiceUnavailable"))):
+    with raises_s3_error(500, "InternalError"):
         gateway.get("k")
     gateway.put("k", b"again")
     assert gateway.get("k") == b"again"
@@ -175,8 +173,8 @@ def test_ciphertext_is_not_decrypted_under_another_key(gateway):
     for name, write, key in (("s3", SSE_S3, {}), ("c", SSE_C, SSE_C)):
         gateway.put(name, TEXT, **write)
         shutil.copy2(installed(gateway.home / "dir" / name), gateway.home / f"dir/public-{name}")
-        if IS_ON_LOG:  # There, only a scan finds another program's new object.
-            gateway.daemon.cli("jobs", "sync")
+        # Only a scan finds another program's new object.
+        gateway.daemon.cli("jobs", "sync")
         with raises_s3_error(500, "InternalError"):
             gateway.get(f"public-{name}", **key)
 
@@ -306,13 +304,10 @@ def test_a_target_region_encrypts_and_copies_between_shards(build, tmp_path):
                 assert node.s3().get_object(Bucket=bucket, Key="k")["Body"].read() == body
 
 
-@old_core_only("The log shows no record of an upload in the store.")
-def test_clients_cannot_take_over_the_upload_that_stages_a_put(gateway):
+def test_clients_cannot_see_the_upload_that_stages_a_put(gateway):
     gateway.start(node=f'cluster_secret = "{"5e" * 32}"\n')
-    headers = {"x-amz-server-side-encryption": "AES256", "Content-Length": str(9 * MIB)}
+    headers = {"x-amz-server-side-encryption": "AES256", "Content-Length": str(33 * MIB)}
     with contextlib.closing(gateway.connect()) as connection:
-        connection.request("PUT", "/bucket/k", b"1", gateway.sign("PUT", "/bucket/k", headers))
-        [record] = eventually(lambda: list(gateway.home.glob("dir/.godwit/system/uploads/*")))
+        # The sockets cannot buffer this much, so the store is reading when the call returns.
+        connection.request("PUT", "/bucket/k", bytes(32 * MIB), gateway.sign("PUT", "/bucket/k", headers))
         assert "Uploads" not in gateway.s3.list_multipart_uploads(Bucket="bucket")
-        with raises_s3_error(404, "NoSuchUpload"):
-            gateway.upload_part({"Bucket": "bucket", "Key": "k", "UploadId": record.name}, 1, b"1")

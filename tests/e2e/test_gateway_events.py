@@ -3,7 +3,6 @@ import subprocess
 
 import pytest
 
-from support.cores import IS_ON_LOG
 from support.daemon import GROUP
 from support.gateway import KEY, MIB, SECRET, etag_of, noise, raises_s3_error
 from support.wait import eventually
@@ -49,7 +48,7 @@ def test_each_kind_of_write_is_announced_and_no_refused_write(gateway, hook):
     assert first["requestParameters"] == {"sourceIPAddress": "127.0.0.1"}
     gateway.daemon.request("PUT", f"{GROUP}/objects/api", b"333")
     assert summary(hook.wait_for("api", 1), "size") == [("Put", 3)]
-    eventually(lambda: not list(gateway.home.glob("dir*/.godwit/system/events/*/*")), ignoring=(FileNotFoundError,))
+    eventually(lambda: has_backlog(gateway, 0))
     assert len(hook.records) == 6
 
 
@@ -85,9 +84,7 @@ def test_a_full_backlog_drops_events_and_blocks_no_write(gateway, hook, set_test
     hook.accepts = lambda record: True
     eventually(lambda: has_backlog(gateway, 0))
     gateway.put("k", b"x" * 13)
-    # On the old core, the last waiting event describes the key's state at the delivery.
-    last = 10 if IS_ON_LOG else 12
-    assert summary(hook.wait_for("k", 11), "size") == [("Put", n) for n in (*range(1, 10), last, 13)]
+    assert summary(hook.wait_for("k", 11), "size") == [("Put", n) for n in (*range(1, 11), 13)]
 
 
 def test_rejected_events_delay_no_other_key_or_webhook(gateway, hook):

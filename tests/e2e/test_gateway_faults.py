@@ -1,15 +1,13 @@
 """The S3 gateway with failing stores and stalled clients."""
 import collections
 import contextlib
-import time
+import threading
 
 import pytest
 
-from support.cores import IS_ON_LOG, old_core_only
 from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE, break_store, remove_store
 from support.fake_s3 import FakeS3, drop_response, refuse
 from support.gateway import MIB, etag_of, multipart_etag_of, noise, raises_s3_error, with_layouts
-from support.plain_files import installed
 from support.wait import eventually
 
 
@@ -37,46 +35,41 @@ def is_under_k(request):
 
 def test_a_store_error_is_not_mistaken_for_a_missing_object(gateway, primary):
     gateway.daemon.cli("targets", "pause", "dir")  # The target would serve the read.
-    gateway.put("k/1", noise(MIB))  # The log would serve a small object from its segment.
+    gateway.put("k/1", noise(MIB))  # A small object would be read from its segment of the log.
     primary.rules.append(lambda request: is_under_k(request) and refuse(400, "Odd"))
     with raises_s3_error(503, "ServiceUnavailable"):
         gateway.get("k/1")
     assert gateway.s3.list_objects_v2(Bucket="bucket", Prefix="k/")["KeyCount"] == 1
 
 
-@old_core_only("A completion is one entry of the log, and makes no request to the store.")
-@pytest.mark.parametrize("delay", [0, 2.5], ids=["at_once", "after_the_status"])
-def test_a_completion_whose_response_is_lost_is_recognized_by_its_write_id(
-        gateway, primary, tmp_path, delay):
-    completions = []
-
+def test_an_upload_survives_a_lost_response_to_its_assembly(gateway, primary):
     def drop_from_the_completion_on(request):
         """Also drops the response to the HEAD with which the S3 driver checks the outcome."""
-        if request.method == "POST" and "uploadId" in request.query:
-            time.sleep(0 if completions else delay)
-            completions.append(request.number)
-        return completions and request.key == "parts" and drop_response
+        if request.key == "parts" and request.method == "POST" and "uploadId" in request.query:
+            has_completed.set()
+        return has_completed.is_set() and request.key == "parts" and drop_response
 
+    has_completed = threading.Event()
     primary.rules.append(drop_from_the_completion_on)
     parts = [noise(6 * MIB), noise(5 * MIB), b"rest"]
-    with raises_s3_error(503, "ServiceUnavailable"):
-        gateway.upload("parts", parts)
+    gateway.upload("parts", parts)
+    eventually(has_completed.is_set)
     primary.rules.clear()
-    eventually((tmp_path / "dir/parts").exists)
     gateway.assert_replicated("parts", b"".join(parts), multipart_etag_of(parts))
+    assert gateway.daemon.get_json(f"{GROUP}/review?kind=conflict")["items"] == []
 
 
-@old_core_only("test_log.py counts the requests of the log.")
 @pytest.mark.quick
-def test_each_client_request_causes_one_store_request(gateway, primary):
+def test_a_put_and_a_get_each_transfer_the_object_once(gateway, primary):
     assert gateway.daemon.request("POST", f"{GROUP}/targets/dir/pause")[0] == 204
-    for size in (1, 20 * MIB):
+    for size in (MIB, 20 * MIB):
         body = noise(size)
         gateway.put(f"k/{size}", body)
         assert etag_of(gateway.get(f"k/{size}")) == etag_of(body)
     gateway.s3.list_objects_v2(Bucket="bucket", Prefix="k/", Delimiter="/")
     methods = [request.method for request in primary.requests if is_under_k(request)]
-    assert methods == ["PUT", "GET", "PUT", "GET"], "the catalog serves the listing"
+    # Before it streams a body to the key's name, the store checks that the name is free.
+    assert methods == ["PUT", "GET", "HEAD", "PUT", "GET"], "the catalog serves the listing"
 
 
 @pytest.mark.slow
@@ -123,9 +116,6 @@ def test_without_enough_stores_writes_get_retry_after_and_reads_succeed(gateway,
         connection.request("PUT", "/bucket/new", b"1", gateway.sign("PUT", "/bucket/new"))
         response = connection.getresponse()
         assert (response.status, response.getheader("Retry-After")) == (503, "1")
-        # The write is refused if a health check has already found the failure.
-        is_refused = b"had no effect" in response.read()
-    cause = "write refused" if is_refused else "1 of 2 stores have the write"
-    eventually(lambda: (" status=503 " if IS_ON_LOG else cause) in gateway.daemon.log())
+    eventually(lambda: " status=503 " in gateway.daemon.log())
     assert gateway.get("k") == b"old"
     eventually(lambda: response.getheader("x-amz-request-id") in gateway.daemon.log())

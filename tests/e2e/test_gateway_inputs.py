@@ -2,7 +2,6 @@
 import pytest
 import urllib3
 
-from support.cores import IS_ON_LOG
 from support.gateway import KEY_SECTION, client_of, raises_s3_error
 from support.plain_files import installed
 from support.ports import reserve_port
@@ -125,24 +124,20 @@ def buckets_of(s3):
 
 @pytest.mark.quick
 @pytest.mark.sharded
-def test_an_empty_folder_of_the_primary_is_a_bucket_while_it_exists(gateway):
+def test_an_empty_folder_is_no_bucket_but_can_become_one(gateway):
     for path in ("dir/traces", "dir/nested/x", "dir/temporary", "dir/no bucket", "dir2/in-a-target"):
         (gateway.home / path).mkdir(parents=True)
     (gateway.home / "dir/link").symlink_to("traces")
     s3 = gateway.start(**OPTIONS).s3
-    if IS_ON_LOG:  # A folder without an object is no bucket, but can become one.
-        assert buckets_of(s3) == []
-        for name in ("nested", "temporary", "traces"):
-            s3.create_bucket(Bucket=name)
+    assert buckets_of(s3) == []
+    for name in ("nested", "temporary", "traces"):
+        s3.create_bucket(Bucket=name)
     assert buckets_of(s3) == ["nested", "temporary", "traces"]
     s3.put_object(Bucket="traces", Key="events/1.json", Body=b"{}")
     installed(gateway.home / "dir2/traces/events/1.json", b"{}")
     s3.head_bucket(Bucket="temporary")
-    if IS_ON_LOG:
-        s3.delete_bucket(Bucket="temporary")
-        assert (gateway.home / "dir/nested/x").is_dir()
-    else:
-        (gateway.home / "dir/temporary").rmdir()
+    s3.delete_bucket(Bucket="temporary")
+    assert (gateway.home / "dir/nested/x").is_dir()
     assert buckets_of(s3) == ["nested", "traces"]
     for name in ("temporary", "in-a-target", "link"):
         with raises_s3_error(404, "NoSuchBucket"):
@@ -150,31 +145,24 @@ def test_an_empty_folder_of_the_primary_is_a_bucket_while_it_exists(gateway):
 
 
 @pytest.mark.parametrize("topology", [None, "multi_primary"])
-def test_deleting_a_bucket_removes_only_an_empty_folder(gateway, topology):
+def test_deleting_a_bucket_keeps_the_folders_of_other_programs(gateway, topology):
     del gateway.stores["rocks"]
     s3 = gateway.start(topology=topology, **OPTIONS).s3
     theirs = [gateway.home / store / "project/theirs" for store in gateway.stores]
     for folder in theirs:
         folder.mkdir(parents=True)
-    if IS_ON_LOG:  # The folders are no bucket, and outlast one of their name.
-        with raises_s3_error(404, "NoSuchBucket"):
-            s3.delete_bucket(Bucket="project")
-        s3.create_bucket(Bucket="project")
-        s3.put_object(Bucket="project", Key="ours")
-        ours = [installed(folder.with_name("ours")) for folder in theirs]
-        s3.delete_object(Bucket="project", Key="ours")
+    # The folders are no bucket, and outlast one of their name.
+    with raises_s3_error(404, "NoSuchBucket"):
         s3.delete_bucket(Bucket="project")
-        eventually(lambda: not any(path.exists() for path in ours))
-        gateway.daemon.wait_settled().cli("jobs", "sync")
-        assert buckets_of(s3) == [] and all(folder.is_dir() for folder in theirs)
-        gateway.daemon.cli("review")
-        return
-    with raises_s3_error(409, "BucketNotEmpty", "empty folders"):
-        s3.delete_bucket(Bucket="project")
-    for folder in theirs:
-        folder.rmdir()
+    s3.create_bucket(Bucket="project")
+    s3.put_object(Bucket="project", Key="ours")
+    ours = [installed(folder.with_name("ours")) for folder in theirs]
+    s3.delete_object(Bucket="project", Key="ours")
     s3.delete_bucket(Bucket="project")
-    assert buckets_of(s3) == []
+    eventually(lambda: not any(path.exists() for path in ours))
+    gateway.daemon.wait_settled().cli("jobs", "sync")
+    assert buckets_of(s3) == [] and all(folder.is_dir() for folder in theirs)
+    gateway.daemon.cli("review")
 
 
 def test_a_long_folder_key_leaves_no_directory_that_keeps_its_bucket(gateway):
@@ -187,14 +175,14 @@ def test_a_long_folder_key_leaves_no_directory_that_keeps_its_bucket(gateway):
     eventually(lambda: not (gateway.home / "dir/table").exists())
 
 
-def test_another_node_finds_a_new_empty_folder_of_the_primary(make_daemon):
+def test_another_node_creates_a_bucket_in_an_empty_folder_of_the_primary(make_daemon):
     regions, port = Regions(make_daemon), reserve_port()
     regions.extra["nyc3"] = f'[s3]\nlisten = "127.0.0.1:{port}"\nnew_buckets_in = "documents"\n{KEY_SECTION}'
     regions.start()
     (regions["sgp1"].home / "sgp1-documents/traces").mkdir()
     s3 = client_of(f"http://127.0.0.1:{port}")
-    if IS_ON_LOG:  # A folder without an object is no bucket, but can become one.
-        assert buckets_of(s3) == []
-        s3.create_bucket(Bucket="traces")
+    # A folder without an object is no bucket, but can become one.
+    assert buckets_of(s3) == []
+    s3.create_bucket(Bucket="traces")
     assert buckets_of(s3) == ["traces"]
     s3.put_object(Bucket="traces", Key="k")

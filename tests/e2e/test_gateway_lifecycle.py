@@ -6,7 +6,6 @@ import subprocess
 
 import pytest
 
-from support.cores import IS_ON_LOG
 from support.gateway import KEY, KEY_SECTION, SECRET, client_of, raises_s3_error
 from support.plain_files import installed
 from support.ports import reserve_port
@@ -72,14 +71,12 @@ def test_changed_tags_survive_the_loss_of_the_catalogs(gateway):
 
 @pytest.mark.parametrize("topology", [None, "multi_primary"])
 @pytest.mark.quick
-def test_rules_expire_objects_and_uploads_and_leave_no_tag_records(gateway, topology):
+def test_rules_expire_objects_and_uploads(gateway, topology):
     s3 = gateway.start(topology=topology).s3
     for key in ("k", "kept", "logs/a"):
         gateway.put(key)
         gateway.create_upload(key)
     s3.put_object_tagging(**K, Tagging=tag_set(temporary="yes"))
-    records = gateway.home / "dir2/.godwit/system/tags"
-    assert IS_ON_LOG or list(records.glob("*"))
     set_rules(s3, {"Status": "Disabled", "Expiration": {"Days": 1}},
               {"Filter": {"Tag": {"Key": "temporary", "Value": "yes"}}, "Expiration": {"Days": 1}},
               {"Filter": {"Prefix": "logs/"}, "Expiration": {"Date": "2020-01-01"},
@@ -87,7 +84,7 @@ def test_rules_expire_objects_and_uploads_and_leave_no_tag_records(gateway, topo
     for series in ('kind="current"} 2', 'kind="upload"} 1'):
         line = f'godwit_s3_expired_total{{bucket="bucket",{series}'.encode()
         eventually(lambda line=line: line in gateway.daemon.request("GET", "/metrics")[-1])
-    eventually(lambda: not list(records.glob("*")), ignoring=(FileNotFoundError,))
+    gateway.daemon.wait_settled()
     assert keys(s3) == list(gateway.list_store("rocks")) == ["kept"]
     assert len(s3.list_multipart_uploads(Bucket="bucket")["Uploads"]) == 2
     records = gateway.daemon.get_json("/api/v1/groups/g/audit?access_key=(lifecycle)")["records"]

@@ -4,7 +4,6 @@ import subprocess
 
 import pytest
 
-from support.cores import IS_ON_LOG
 from support.daemon import GROUP, break_store
 from support.fake_s3 import CREDENTIALS, FakeS3
 from support.gateway import KEY, MIB, SECRET, client_of, noise, raises_s3_error
@@ -74,10 +73,8 @@ def test_a_bucket_reports_the_same_attributes_as_the_directory_that_it_replaces(
         gateway.daemon.cli("switchover", "dir2", "--yes")
         assert attributes(gateway) == before
         assert before["existing"][2].timestamp() == 1_600_000_000.25
-        if IS_ON_LOG:  # The row has the time, so no store adds metadata.
-            assert gateway.head("existing")["Metadata"] == metadata
-        else:  # rclone prefers this metadata to Last-Modified.
-            assert float(gateway.head("existing")["Metadata"]["mtime"]) == 1_600_000_000.25
+        # The row has the time, so no store adds metadata.
+        assert gateway.head("existing")["Metadata"] == metadata
 
 
 @pytest.mark.tools

@@ -4,7 +4,6 @@ import contextlib
 import pytest
 from botocore.exceptions import ClientError
 
-from support.cores import IS_ON_LOG, old_core_only
 from support.daemon import GROUP, write_private
 from support.fake_s3 import CREDENTIALS, FakeS3, refuse
 from support.gateway import (MIB, b64, client_of, etag_of, multipart_etag_of, noise,
@@ -34,7 +33,7 @@ def test_an_upload_has_the_same_etag_in_every_store(gateway):
     head = gateway.head("uneven")
     assert (head["Metadata"], head["ContentType"]) == ({"case": "uneven"}, "text/x-case")
     if gateway.ceph:
-        stored = gateway.ceph.client.head_object(Bucket=gateway.ceph_bucket, Key="uneven")
+        stored = gateway.head_in_ceph("uneven")
         assert stored["Metadata"]["case"] == "uneven"
     assert gateway.daemon.get_json(f"{GROUP}/review")["items"] == []
 
@@ -78,21 +77,6 @@ def test_an_upload_survives_sigkill_and_completes_only_with_valid_parts(gateway)
     with raises_s3_error(404, "NoSuchUpload"):
         gateway.upload_part(aborted, 1, b"late")
     assert "Uploads" not in s3.list_multipart_uploads(Bucket="bucket")
-
-
-@old_core_only("The log assembles the parts at the install (decision 85, limits).")
-@pytest.mark.quick
-def test_a_directory_writes_parts_of_equal_size_once(gateway, tmp_path):
-    upload = gateway.start().create_upload("k")
-    etags = {number: gateway.upload_part(upload, number, noise(size))
-             for number, size in ((2, 5 * MIB), (3, 10), (1, 5 * MIB))}
-    [data] = tmp_path.glob("dir/.godwit/packs/*")
-    with gateway.daemon.frozen():  # Each new marker briefly has a name in .godwit/tmp.
-        blocks = sum(path.stat().st_blocks for path in tmp_path.glob("dir/.godwit/**/*"))
-    assert blocks * 512 < 11 * MIB
-    inode = data.stat().st_ino
-    gateway.complete_upload(upload, dict(sorted(etags.items())))
-    assert (tmp_path / "dir/k").stat().st_ino == inode
 
 
 @with_ceph_as_target_too
@@ -150,17 +134,14 @@ def test_an_encrypted_bucket_accepts_uploads(gateway, encryption):
     start_with_options(gateway, encryption)
     check_staged_uploads(gateway)
     eventually(lambda: "Contents" not in gateway.ceph.client.list_objects(
-        Bucket=gateway.ceph_bucket, Prefix=".godwit/parts/"))
+        Bucket=gateway.ceph_bucket, Prefix=".godwit/bodies/"))
 
 
 @pytest.mark.slow
 @with_ceph_as_target_too
 def test_staged_parts_are_encrypted_durable_and_removed_by_abort(gateway, encryption):
     def staged_files():
-        if IS_ON_LOG:
-            return older_versions(gateway.home / "dir")
-        return [path for folder in ("parts", "system/parts")
-                for path in gateway.home.glob(f"dir/.godwit/{folder}/*")]
+        return older_versions(gateway.home / "dir")
 
     start_with_options(gateway, f"compression=zstd&{encryption}")
     check_staged_uploads(gateway)
@@ -184,8 +165,8 @@ def test_staged_parts_are_encrypted_durable_and_removed_by_abort(gateway, encryp
             gateway.upload_part(invalid, 1, b"1")
     gateway.complete_upload(uploads["kept"], {7: etag_of(body)})
     gateway.assert_replicated("kept", body, multipart_etag_of([body]))
-    # The forgotten part remains. On the old core, its record is a second file.
-    eventually(lambda: len(staged_files()) == (1 if IS_ON_LOG else 2))
+    # The forgotten part remains.
+    eventually(lambda: len(staged_files()) == 1)
 
 
 @pytest.mark.slow
@@ -200,7 +181,7 @@ def test_repeating_a_completion_does_not_acknowledge_a_single_copy(gateway, topo
         gateway.s3 = client_of(gateway.endpoint)
         upload = gateway.create_upload("k")
         etags = {1: gateway.upload_part(upload, 1, b"x")}
-        other.rules.append(lambda request: (IS_ON_LOG or request.key == "k") and refuse(500, "InternalError"))
+        other.rules.append(lambda request: refuse(500, "InternalError"))
         for _ in range(2):
             with pytest.raises(ClientError):
                 gateway.complete_upload(upload, etags)

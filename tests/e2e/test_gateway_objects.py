@@ -9,10 +9,11 @@ import pytest
 
 from support import aws_chunked
 from support.clock import instant_between_writes
-from support.cores import IS_ON_LOG, old_core_only
 from support.daemon import GROUP
 from support.gateway import (MIB, b64, etag_of, noise, raises_s3_error, with_ceph_as_target_too,
                              with_directory_or_ceph, with_each_primary)
+from support.plain_files import installed
+from support.wait import eventually
 
 
 @with_each_primary
@@ -105,7 +106,7 @@ def test_metadata_and_tags_are_stored_and_validated(gateway):
     assert {name: head[name] for name in attributes} == attributes
     assert gateway.s3.get_object_tagging(Bucket="bucket", Key="k")["TagSet"] == [
         {"Key": "x", "Value": "1"}, {"Key": "y", "Value": "two words"}]
-    gateway.put("k", Metadata={"godwit-write": "forged", "a": "b"})
+    gateway.put("k", Metadata={"godwit-body": "forged", "a": "b"})
     assert gateway.head("k")["Metadata"] == {"a": "b"}
     with raises_s3_error(400, "MetadataTooLarge"):
         gateway.put("k", Metadata={"long": "x" * 2048})
@@ -158,8 +159,8 @@ def test_copies_and_batch_deletes(gateway):
     result = s3.delete_objects(Bucket="bucket",
                                Delete={"Objects": [{"Key": name} for name in keys]})
     assert [entry["Key"] for entry in result["Deleted"] + result["Errors"]] == keys
-    if IS_ON_LOG:  # A target has the deletes, but applies them a moment later.
-        gateway.daemon.wait_settled()
+    # A target has the deletes, but applies them a moment later.
+    gateway.daemon.wait_settled()
     assert [gateway.list_store(store) for store in gateway.stores] == [{}] * 3
 
 
@@ -201,8 +202,7 @@ def test_aws_chunked_bodies_are_decoded_before_they_are_stored(gateway):
         gateway.assert_replicated(key, body, etag_of(body))
         assert gateway.head(key)["ContentEncoding"] == "gzip, br"
         if gateway.ceph:
-            stored = gateway.ceph.client.head_object(Bucket=gateway.ceph_bucket, Key=key)
-            assert stored["ContentEncoding"] == "gzip, br"
+            assert gateway.head_in_ceph(key)["ContentEncoding"] == "gzip, br"
 
 
 @with_directory_or_ceph
@@ -231,29 +231,28 @@ def test_unsupported_operations_return_not_implemented(gateway):
     assert gateway.get("k") == b"unchanged"
 
 
-@old_core_only("On the log, a store keeps an object whose name it refuses.")
-def test_an_object_that_the_primary_rejects_fails_with_the_reason(gateway):
+def test_an_object_whose_name_the_primary_rejects_is_served_and_reported(gateway):
     gateway.stores["dir"] += "?escape_keys=no"
     gateway.start().put("a/b")
-    with raises_s3_error(400, "InvalidRequest", "a directory has this name"):
-        gateway.put("a")
-    for key in ("folder/", "../outside", ".godwit/group"):
-        with raises_s3_error(400, "InvalidRequest"):
-            gateway.put(key)
+    installed(gateway.home / "dir/a/b")
+    gateway.put("a", b"kept")
+    eventually(lambda: "a directory has this name" in repr(gateway.daemon.status()["attention"]))
+    assert gateway.get("a") == b"kept"
+    gateway.put("../outside")
+    with raises_s3_error(400, "InvalidRequest"):
+        gateway.put(".godwit/group")
+    assert gateway.daemon.stop() == 0
+    assert not (gateway.home / "outside").exists()
 
 
-@old_core_only("On the log, a store keeps an object whose name it refuses.")
-def test_an_object_that_the_targets_reject_blocks_no_switchover_once_it_is_purged(gateway):
+def test_an_object_whose_name_the_targets_reject_blocks_no_switchover(gateway):
     for target in ("dir", "dir2"):
         gateway.stores[target] += "?escape_keys=no"
     gateway.start("rocks", group='mode = "semi_sync"\nkeep_versions = "1d"\n')
-    for _ in range(2):
-        with raises_s3_error(503, "ServiceUnavailable"):
-            gateway.put("folder/", b"")
-    gateway.s3.delete_object(Bucket="bucket", Key="folder/")
-    now = instant_between_writes().isoformat(timespec="milliseconds")
-    gateway.daemon.cli("prune", "versions", "--prefix", "folder/", "--before", now, "--yes")
+    for body in (b"old", b"new"):
+        gateway.put("folder/", body)
     gateway.daemon.cli("switchover", "dir", "--yes")
+    assert gateway.get("folder/") == b"new"
 
 
 @with_ceph_as_target_too

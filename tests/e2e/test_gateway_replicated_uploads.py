@@ -7,12 +7,11 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from botocore.exceptions import ClientError
 
-from support.cores import IS_ON_LOG, old_core_only
 from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE, break_store, remove_store
 from support.fake_s3 import CREDENTIALS, FakeS3, refuse
 from support.gateway import (KEY, KEY_SECTION, MIB, Gateway, client_of, etag_of,
                              multipart_etag_of, noise, raises_s3_error)
-from support.plain_files import older_versions
+from support.plain_files import installed, older_versions
 from support.regions import REGIONS, Regions
 from support.wait import eventually
 
@@ -26,15 +25,12 @@ def send_parts(gateway, upload):
 
 
 def leftovers(home):
-    """Returns the files of parts and drafts in all directory stores."""
-    if IS_ON_LOG:
-        return [path for store in home.glob("*/.godwit") for path in older_versions(store.parent)]
-    return [path for folder in ("packs", "parts", "staged", "uploads", "system/parts")
-            for path in home.glob(f"*/.godwit/{folder}/*")]
+    """Returns the files of parts and other spares in all directory stores."""
+    return [path for store in home.glob("*/.godwit") for path in older_versions(store.parent)]
 
 
 def only_part(store):
-    [part] = older_versions(store) if IS_ON_LOG else store.glob(".godwit/parts/*")
+    [part] = older_versions(store)
     return part
 
 
@@ -73,7 +69,6 @@ def test_an_upload_survives_a_restart_and_a_switchover(gateway, mode):
     assert gateway.complete_upload(upload, etags) == ETAG
     gateway.assert_replicated("k", BODY, ETAG)
     eventually(lambda: not leftovers(gateway.home), ignoring=(FileNotFoundError,))
-    assert not list(gateway.home.glob("*/.godwit/versions/*"))
 
 
 @pytest.mark.quick
@@ -120,8 +115,8 @@ def test_a_completion_transfers_the_object_to_or_from_no_bucket(gateway, bucket,
     gateway.daemon.wait_settled()
     transfers = [each for each in bucket.requests if each.key == "k"
                  and each.method in ("GET", "PUT") and "x-amz-copy-source" not in each.headers]
-    # On the log, a target that lags skips the parts, and fetches the object instead.
-    assert [each.method for each in transfers] in ([], ["GET"] * (IS_ON_LOG and mode == "async"))
+    # A target that lags skips the parts, and fetches the object instead.
+    assert [each.method for each in transfers] in ([], ["GET"] * (mode == "async"))
     gateway.assert_replicated("k", BODY, ETAG)
 
 
@@ -137,8 +132,7 @@ def test_a_target_that_missed_parts_gets_the_object(gateway):
     assert gateway.daemon.request("POST", f"{GROUP}/targets/dir2/pause")[0] == 204
     etags[2] = gateway.upload_part(upload, 2, PARTS[1])
     gateway.complete_upload(upload, etags)
-    eventually(lambda: not list(gateway.home.glob("dir/.godwit/parts/*")),
-               ignoring=(FileNotFoundError,))
+    installed(gateway.home / "dir/k")
     assert gateway.daemon.request("POST", f"{GROUP}/targets/dir2/resume")[0] == 204
     gateway.assert_replicated("k", BODY, ETAG)
     eventually(lambda: not leftovers(gateway.home), ignoring=(FileNotFoundError,))
@@ -151,14 +145,10 @@ def test_a_completion_replaces_a_draft_that_gc_has_aborted(gateway, godwit):
     gateway.assert_replicated("k", BODY, gateway.complete_upload(upload, etags))
 
 
-def test_parts_that_the_primary_has_lost_are_restored_for_the_retry(gateway):
+def test_parts_that_the_primary_has_lost_come_from_a_target(gateway):
     upload = gateway.start(group='mode = "sync"\n').create_upload("k")
     etags = send_parts(gateway, upload)
-    for folder in ("bodies",) if IS_ON_LOG else ("parts", "uploads"):
-        shutil.rmtree(gateway.home / "dir/.godwit" / folder)
-    if not IS_ON_LOG:  # There, a completion reads no part.
-        with pytest.raises(ClientError, match="ServiceUnavailable"):
-            gateway.complete_upload(upload, etags)
+    shutil.rmtree(gateway.home / "dir/.godwit/bodies")
     etag = gateway.complete_upload(upload, etags)
     assert gateway.get("k") == BODY
     gateway.assert_replicated("k", BODY, etag)
@@ -172,18 +162,14 @@ def test_a_damaged_part_never_becomes_an_object(gateway, store):
     before = part.stat()
     part.write_bytes(b"XXXX")
     os.utime(part, ns=(before.st_atime_ns, before.st_mtime_ns))
-    gateway.crash_and_restart().daemon.wait_settled()  # Forgets the drafts.
-    if store == gateway.primary and not IS_ON_LOG:  # There, a completion reads no part.
-        with pytest.raises(ClientError, match="ServiceUnavailable"):
-            gateway.complete_upload(upload, etags)
+    gateway.crash_and_restart().daemon.wait_settled()
     gateway.assert_replicated("k", b"data", gateway.complete_upload(upload, etags))
 
 
-@old_core_only("The swarm checks that the log leaves no spare behind.")
 def test_the_leftovers_of_a_crashed_copy_expire_in_a_directory(gateway):
     gateway.start(s3='upload_expiry = "1s"\n')
-    (gateway.home / "dir2/.godwit/uploads/0123456789abcdef").mkdir(parents=True)
-    eventually(lambda: not leftovers(gateway.home))
+    (upload := gateway.home / "dir2/.godwit/uploads/0123456789abcdef").mkdir(parents=True)
+    eventually(lambda: not upload.exists())
 
 
 def test_abort_and_expiry_free_all_stores_and_spare_other_uploads(gateway, bucket):
@@ -197,8 +183,7 @@ def test_abort_and_expiry_free_all_stores_and_spare_other_uploads(gateway, bucke
     gateway.daemon.kill()
     gateway.start(s3='upload_expiry = "1s"\n')
     eventually(lambda: not leftovers(gateway.home), ignoring=(FileNotFoundError,))
-    eventually(lambda: "Contents" not in direct.list_objects_v2(Bucket="bucket",
-                                                                Prefix=".godwit/parts/"))
+    eventually(lambda: "Contents" not in direct.list_objects_v2(Bucket="bucket", Prefix=".godwit/bodies/"))
     with raises_s3_error(404, "NoSuchUpload"):
         gateway.upload_part(expired, 2, b"2")
     assert len(direct.list_multipart_uploads(Bucket="bucket")["Uploads"]) == 1
@@ -211,8 +196,8 @@ def test_clients_cannot_address_parts(gateway):
         key = str(part.relative_to(gateway.home / "dir"))
         assert gateway.send_signed(method, f"/bucket/{key}")[0] == 400
         assert gateway.daemon.request(method, f"{GROUP}/objects/{key}")[0] == 400
-    assert "Contents" not in gateway.s3.list_objects_v2(Bucket="bucket", Prefix=".godwit/parts/")
-    assert gateway.daemon.request("GET", f"{GROUP}/objects?prefix=.godwit/parts/")[1].count(
+    assert "Contents" not in gateway.s3.list_objects_v2(Bucket="bucket", Prefix=".godwit/bodies/")
+    assert gateway.daemon.request("GET", f"{GROUP}/objects?prefix=.godwit/bodies/")[1].count(
         part.name.encode()) == 0
 
 
@@ -242,24 +227,15 @@ def test_daemons_complete_an_upload_once_after_a_restart_of_the_primary(nodes):
 
 
 @pytest.mark.parametrize("node", [1, 2], ids=["at-the-primary", "forwarded"])
-def test_a_stalled_put_yields_its_key_and_its_retry_succeeds(nodes, node):
+def test_a_stalled_put_blocks_no_other_put_of_its_key(nodes, node):
     gateway, body = nodes[node], noise(32 * MIB)
-
-    def stall_and_overtake():
-        """Returns the status of a PUT that stalls until another PUT has succeeded."""
-        with contextlib.closing(gateway.connect()) as slow:
-            # The sockets cannot buffer this much, so the store is reading when the call returns.
-            slow.request("PUT", "/bucket/k", body[:-1],
-                         {**gateway.sign("PUT", "/bucket/k"), "Content-Length": str(len(body))})
-            gateway.put("k", b"quick")
-            with contextlib.suppress(ConnectionError):
-                slow.send(body[-1:])
-            return slow.getresponse().status
-
-    if not IS_ON_LOG:  # There, the puts of a key do not wait for each other.
-        assert stall_and_overtake() == 503
-        assert gateway.get("k") == b"quick"
-    assert stall_and_overtake() == 200
+    with contextlib.closing(gateway.connect()) as slow:
+        # The sockets cannot buffer this much, so the store is reading when the call returns.
+        slow.request("PUT", "/bucket/k", body[:-1],
+                     {**gateway.sign("PUT", "/bucket/k"), "Content-Length": str(len(body))})
+        gateway.put("k", b"quick")
+        slow.send(body[-1:])
+        assert slow.getresponse().status == 200
     assert gateway.head("k")["ETag"] == etag_of(gateway.get("k")) == etag_of(body)
 
 

@@ -8,7 +8,6 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from support.cores import IS_ON_LOG, old_core_only
 from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE, break_store
 from support.gateway import (KEY, KEY_SECTION, MIB, SECRET, Gateway, b64, client_of, noise,
                              raises_s3_error, with_each_primary)
@@ -72,11 +71,9 @@ def test_versions_and_locks_of_a_hot_key_survive_a_failover(gateway):
         assert gateway.get("k", VersionId=version) == b"%d" % i
 
 
-def file_of(gateway, store, key, version, body):
+def file_of(gateway, store, body):
     """Returns the file of an older version."""
     root = gateway.home / store
-    if not IS_ON_LOG:
-        return root / f".godwit/versions/{key}/~{version}"
     gateway.daemon.wait_settled()
     return eventually(lambda: [path for path in older_versions(root) if path.read_bytes() == body],
                       ignoring=(FileNotFoundError,))[0]
@@ -89,10 +86,10 @@ def test_a_locked_version_outlives_commands_direct_deletes_and_data_dir(gateway)
     assert daemon.request("DELETE", f"{GROUP}/objects/k")[0] in (200, 204)
     daemon.put("k", b"new")
     for store in ("dir", "dir2"):
-        file_of(gateway, store, "k", version, b"precious").unlink()
+        file_of(gateway, store, b"precious").unlink()
     assert gateway.get("k", VersionId=version) == b"precious"
     daemon.cli("jobs", "repair", "dir2")
-    installed(file_of(gateway, "dir2", "k", version, b"precious"))
+    installed(file_of(gateway, "dir2", b"precious"))
     before = [(each["VersionId"], each["LastModified"]) for each in versions(gateway)]
     daemon.stop()
     shutil.rmtree(daemon.data_dir)
@@ -109,25 +106,20 @@ def test_locked_versions_outlive_direct_overwrites_while_data_dir_is_lost(gatewa
         s3.put_object_legal_hold(Bucket="bucket", Key=key, LegalHold={"Status": "ON"})
     older = gateway.put("other", b"older version", **COMPLIANCE)["VersionId"]
     gateway.put("other")
-    older_file = file_of(gateway, "dir", "other", older, b"older version")
+    older_file = file_of(gateway, "dir", b"older version")
     gateway.daemon.stop()
     shutil.rmtree(gateway.daemon.data_dir)
     for path in (gateway.home / "dir/k", gateway.home / "dir/equal", older_file):
         path.unlink()
         path.write_bytes(b"same")
     gateway.start()
-    sizes = [1, 4, 4, 4, 12, 13]
-    if IS_ON_LOG:
-        # There, a start needs no scan, and equal bytes are no new version. The replayed put of "k"
-        # may still await its install, so that the other program's object goes to review.
-        gateway.daemon.cli("jobs", "sync")
-        sizes = [1, 4, 12, 13]
-        eventually(lambda: re.search(r" 4 B +conflict/\S+/k ", gateway.daemon.cli("review", expect=(0, 1)).stdout))
-        installed(gateway.home / "dir/k", b"null version")
-    eventually(lambda: sorted(each["Size"] for each in versions(gateway)) == sizes)
+    # A start needs no scan, and equal bytes are no new version. The replayed put of "k"
+    # may still await its install, so that the other program's object goes to review.
+    gateway.daemon.cli("jobs", "sync")
+    eventually(lambda: re.search(r" 4 B +conflict/\S+/k ", gateway.daemon.cli("review", expect=(0, 1)).stdout))
+    installed(gateway.home / "dir/k", b"null version")
+    eventually(lambda: sorted(each["Size"] for each in versions(gateway)) == [1, 4, 12, 13])
     assert gateway.get("other", VersionId=older) == b"older version"
-    if not IS_ON_LOG:
-        gateway.s3.delete_object(**K, VersionId="null")
     assert gateway.get("k") == b"null version"
     assert_locked(gateway, "null")
 
@@ -166,18 +158,15 @@ def test_only_the_bytes_decide_whether_a_touched_file_is_its_version(gateway, st
     s3.delete_object(**K)
     before = versions(gateway)
     gateway.daemon.wait_settled()
-    def older_files(root):
-        return older_versions(root) if IS_ON_LOG else list(root.glob(".godwit/versions/k/*"))
-
     for offset in (150_000, 150_016):  # the second edit must not fill the hole that the first left
         gateway.daemon.stop()
         for root in (gateway.home / name for name in names):
-            [path] = [each for each in older_files(root) if 300_000 <= each.stat().st_size < MIB]
+            [path] = [each for each in older_versions(root) if 300_000 <= each.stat().st_size < MIB]
             with path.open("r+b") as file:
                 file.seek(offset)
                 file.write(b"edited in place")
             if change == "touch":
-                for path in older_files(root):
+                for path in older_versions(root):
                     os.utime(path, (offset, offset))
             else:
                 subprocess.run(["cp", "-r", root.rename(f"{root}-{offset}"), root], check=True)
@@ -191,18 +180,16 @@ def test_only_the_bytes_decide_whether_a_touched_file_is_its_version(gateway, st
         assert versions(gateway) == before
 
 
-def test_a_forged_write_id_in_one_store_does_not_replace_a_locked_version(gateway):
+def test_a_forged_file_in_one_store_does_not_replace_a_locked_version(gateway):
     enable_lock(gateway.start())
     older, current = (gateway.put("k", b"precious", **COMPLIANCE)["VersionId"] for _ in range(2))
-    older_file = file_of(gateway, "dir", "k", older, b"precious")
+    older_file = file_of(gateway, "dir", b"precious")
     gateway.daemon.stop()
     for path in (gateway.home / "dir/k", older_file):
         metadata = os.getxattr(path, "user.godwit") if os.listxattr(path) else b""
-        metadata = metadata.replace(b"00000001-", b"00000002-")  # epoch
-        forged = re.sub(rb"(godwit-write.\w{8}-)\w{8}", rb"\g<1>12345678", metadata)
         path.unlink()
         path.write_bytes(b"forged")
-        os.setxattr(path, "user.godwit", forged.replace(b"mode=2", b"mode=0"))
+        os.setxattr(path, "user.godwit", metadata)  # Has the ID of the genuine body.
     gateway.start()
     for version in (older, current):
         assert gateway.get("k", VersionId=version) == b"precious"

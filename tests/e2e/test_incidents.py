@@ -42,6 +42,13 @@ def pages_of(site):
             or (line.startswith("godwit_problem{") and 'severity="problem"' in line and "symptom=" not in line)]
 
 
+def wait_for_witness(minio, text):
+    """Waits until the group's state at the witness contains `text`."""
+    witness = minio.home / "minio" / minio.BUCKET  # MinIO keeps changing its files.
+    eventually(lambda: any(text in path.read_bytes() for path in witness.rglob("xl.meta")),
+               ignoring=(FileNotFoundError,))
+
+
 def common_history(sites):
     def agree():
         first, second = (cli(site, "failover", "--history", expect=0) for site in sites)
@@ -68,13 +75,15 @@ def test_a_lossless_failover_says_so_at_both_sites_and_pages_once(sites, minio):
     wait_for_status(a, r"EARLIER main: the primary failed over from a to b .* over after .* lost: nothing")
     history = common_history(sites)
     assert re.match(r"\S+ primary_moved b failover from a cause: .* lost: nothing.* ended: ", history)
+    wait_for_witness(minio, b'"ended_ns": 1')  # The nodes tell each other before they record the end.
     for site in sites:
         site.kill()
     start(a, b)
     assert common_history(sites).startswith(history)
 
 
-def test_an_async_failover_never_understates_its_loss(sites, minio):
+def test_an_async_failover_never_understates_its_loss(sites, minio, set_test_hook):
+    set_test_hook("GODWIT_TEST_LOSS_PAUSE", "0s")
     a, b = sites
     init(sites, "--mode", "async", "--witness", minio.store_url, env=witness_keys(minio))
     config = a.home / "godwit.toml"
@@ -125,14 +134,12 @@ def test_a_forced_failover_says_since_when_writes_are_missing(sites, minio):
     wait_in_sync(sites)
     b.kill()
     write(a, "alone")
-    witness = minio.home / "minio" / minio.BUCKET  # MinIO keeps changing its files.
-    eventually(lambda: any(b'"outage"' in path.read_bytes() for path in witness.rglob("xl.meta")),
-               ignoring=(FileNotFoundError,))
+    wait_for_witness(minio, b'"outage"')
     a.kill()
     launch(b)
     wait_for_status(b, "a failover to b loses the writes that it missed")
     eventually(lambda: "done" in cli(b, "failover", "--yes"))
-    wait_for_status(b, r"from a to b .* lost: the writes since b became unavailable, at about 20")
+    wait_for_status(b, r"from a to b .* lost: the writes after the recovery point 20")
     eventually(lambda: re.search("outage b .* lost: see the failover to b", cli(b, "failover", "--history")))
 
 

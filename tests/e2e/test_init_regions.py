@@ -11,6 +11,7 @@ import pytest
 from support import etcd
 from support.daemon import CONNECTION_ERRORS
 from support.minio import Minio
+from support.plain_files import installed
 from support.postgres import Servers
 from support.sharded import bucket_in
 from support.wait import DEFAULT_TIMEOUT, eventually
@@ -76,9 +77,6 @@ def test_the_generated_files_replicate_a_write_through_a_non_owner(cleanup, make
         node.trust(home / "ca.pem")
         node.token = (home / "secrets/api_token").read_text().strip()
         node.launch("--node", node.name, env=env)
-        if old_keys and node is fra[0]:
-            eventually(lambda: all(shard["epoch"] > 1 for shard in node.status(MAIN)["shards"]),
-                       ignoring=CONNECTION_ERRORS)
     for node in nodes:
         node.wait_ready()
 
@@ -100,7 +98,7 @@ def test_the_generated_files_replicate_a_write_through_a_non_owner(cleanup, make
             assert client_at(node).get_object(Bucket=bucket, Key="bird")["Body"].read() == b"godwit"
     for key in old_keys:
         assert fra[1].request("GET", f"{MAIN}/objects/{key}") == (200, b"old")
-        assert (home / "nyc/objects" / key).read_bytes() == b"old"
+        installed(home / "nyc/objects" / key, b"old")
 
 
 @pytest.mark.parametrize("nodes, members, mode", [

@@ -125,7 +125,7 @@ def test_a_backlog_that_both_sites_report_appears_once(sites):
     init(sites, "--mode", "async")
     with monitored(sites) as dashboard:
         eventually(lambda: all(site.status(MAIN)["targets"][0]["caught_up"] for site in sites))
-        eventually(lambda: "last_cut" in b.status(MAIN)["targets"][0])
+        eventually(lambda: "recovery_point" in b.status(MAIN)["targets"][0])
         b.godwit("targets", "pause", "b", "--node", "b")
         for number in range(7):
             a.put(f"docs/{number}", group=MAIN)
@@ -137,8 +137,8 @@ def test_a_backlog_that_both_sites_report_appears_once(sites):
         eventually(lambda: dashboard.totals("Problems").get("main paused b") == 1)
         eventually(lambda: dashboard.totals("Lag").get("main b", 0) > 0)
         eventually(lambda: dashboard.alerts('kind="paused"') == 1)
-        cut = datetime.fromisoformat(b.status(MAIN)["targets"][0]["last_cut"]).timestamp()
-        dashboard.wait_for("Recovery point", {"main b": pytest.approx(1000 * cut, abs=1000)})
+        point = datetime.fromisoformat(b.status(MAIN)["targets"][0]["recovery_point"]).timestamp()
+        dashboard.wait_for("Recovery point", {"main b": pytest.approx(1000 * point, abs=1000)})
 
 
 @pytest.mark.quick

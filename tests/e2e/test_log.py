@@ -1,4 +1,4 @@
-"""Groups on the log (decision 85), which only a test hook selects so far."""
+"""The log in each store: a group survives kills, lost catalogs, and copied or damaged stores."""
 import json
 import os
 import shutil
@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from support.commands import read_tree, summary
+from support.commands import summary
 from support.daemon import GROUP, write_private
 from support.gateway import MIB, noise, raises_s3_error
 from support.recovery import POLICY, fill, running, running_recovered, versions_in
@@ -15,7 +15,7 @@ from support.small_disk import fill_disk
 from support.wait import eventually
 from support.webhook import Webhook, key_of, rule, subscribe
 
-pytestmark = [pytest.mark.one_shard, pytest.mark.usefixtures("on_the_log")]
+pytestmark = pytest.mark.one_shard
 NEW_BUCKETS = 'new_buckets_in = "g"\n'
 
 
@@ -463,55 +463,3 @@ def test_no_write_is_replayed_into_a_new_bucket_of_the_same_name(trio):
     eventually(lambda: "Contents" not in s3.list_objects_v2(Bucket="other"))
     assert "Contents" not in s3.list_objects_v2(Bucket="tenant")
     assert "tenant/secret" in [item["key"] for item in trio.daemon.get_json(f"{GROUP}/review")["items"]]
-
-
-def write_with_the_old_core(gateway, monkeypatch, write):
-    """Calls `write` with a client of the old core, and selects the log for the next start."""
-    monkeypatch.delenv("GODWIT_TEST_CORE")
-    gateway.start(s3=NEW_BUCKETS, node='cluster_secret = "0123456789abcdef"\n', tls=True)
-    gateway.s3.create_bucket(Bucket="bucket")
-    write(gateway.s3)
-    assert gateway.daemon.wait_settled().stop() == 0
-    assert not (gateway.home / "dir/.godwit/log").exists()
-    monkeypatch.setenv("GODWIT_TEST_CORE", "log")
-
-
-def test_the_stores_of_the_old_format_are_adopted_as_plain_objects(gateway, monkeypatch):
-    bodies = {"a": b"small", "folder/b": noise(MIB), "odd//key": b"escaped"}
-
-    def write(_):
-        for key, body in bodies.items():
-            gateway.put(key, body, ContentType="text/plain", Metadata={"author": "ada"})
-
-    write_with_the_old_core(gateway, monkeypatch, write)
-    for _ in range(2):
-        gateway.crash_and_restart().daemon.wait_settled()
-        assert {key: gateway.get(key) for key in keys_in(gateway)} == bodies
-        head = gateway.head("a")
-        assert (head["ContentType"], head["Metadata"]) == ("text/plain", {"author": "ada"})
-        gateway.put("a", bodies["a"], ContentType="text/plain", Metadata={"author": "ada"})
-    gateway.daemon.verify("--level", "content")
-    assert not gateway.daemon.get_json(f"{GROUP}/review")["items"]
-
-
-@pytest.mark.parametrize("feature, cause", [("versions", "older versions"), ("lock", "object lock"),
-                                            ("sse", "encrypted objects"), ("sse-c", "encrypted objects")])
-def test_a_store_of_the_old_format_is_refused_if_adoption_would_lose_data(gateway, monkeypatch, feature, cause):
-    def write(s3):
-        if feature == "versions":
-            s3.put_bucket_versioning(Bucket="bucket", VersioningConfiguration={"Status": "Enabled"})
-        if feature == "lock":
-            s3.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)
-        encryption = {"sse": {"ServerSideEncryption": "AES256"},
-                      "sse-c": {"SSECustomerAlgorithm": "AES256", "SSECustomerKey": "k" * 32}}.get(feature, {})
-        for body in b"old", b"new":
-            gateway.put("a", body, **encryption)
-
-    write_with_the_old_core(gateway, monkeypatch, write)
-    before = read_tree(gateway.home / "dir/.godwit")
-    assert gateway.daemon.launch().wait_exit() != 0
-    assert "has the format of an earlier release" in gateway.daemon.log() and cause in gateway.daemon.log()
-    assert read_tree(gateway.home / "dir/.godwit") == before
-
-    monkeypatch.delenv("GODWIT_TEST_CORE")
-    assert keys_in(gateway.crash_and_restart()) == ["a"]

@@ -15,7 +15,6 @@ import uuid
 import pytest
 
 from support.commands import unwrapped
-from support.cores import IS_ON_LOG
 from support.daemon import GROUP
 from support.small_disk import fill_disk
 from support.wait import eventually
@@ -203,8 +202,7 @@ def test_a_new_disk_at_the_same_path_is_filled_but_its_bare_mount_point_is_not(
     subprocess.run(["umount", "-l", disk], check=True)
     try:
         try_put(daemon, "after")
-        cause = "was replaced" if IS_ON_LOG else "points to another"
-        eventually(lambda: cause in unwrapped(daemon.godwit("status", expect=None).stdout))
+        eventually(lambda: "was replaced" in unwrapped(daemon.godwit("status", expect=None).stdout))
         assert not any(disk.iterdir())
     finally:
         subprocess.run(["mount", "--bind", spare, disk], check=True)

@@ -17,6 +17,7 @@ from support.gateway import client_of, raises_s3_error
 from support.memory_s3 import Object, Response
 from support.migration import UNTIL, adopt, policy, service_url, statement, when_served, write_iam_export
 from support.minio import Minio
+from support.plain_files import installed, older_versions
 from support.vendors import credentials_of
 from support.wait import eventually
 
@@ -122,9 +123,8 @@ def test_settings_and_locks_are_imported_and_the_rest_is_reported(daemon, minio,
 
     # The current object survives a delete at the other site too.
     s3.delete_object(Bucket="versioned", Key="k")
-    daemon.wait_settled()
-    assert sorted(path.read_bytes() for path in (daemon.home / "new/.godwit/versions/versioned").rglob("*")
-                  if path.is_file() and path.stat().st_size == 1) == [b"1", b"2", b"3"]
+    eventually(lambda: {b"1", b"2", b"3"} <= {path.read_bytes() for path in older_versions(daemon.home / "new")},
+               ignoring=(FileNotFoundError,))
 
     old.put_object_legal_hold(Bucket="locked", Key="free", LegalHold={"Status": "ON"})
     assert "The import has started" in daemon.cli("bucket", "import", "locked").stdout
@@ -255,7 +255,8 @@ def test_a_direct_write_does_not_lose_an_imported_version(daemon, minio):
     old.put_object(Bucket="docs", Key="one", Body=b"direct")
     assert body_of(s3, "one") == b"direct"
     eventually(lambda: body_of(s3, "one", ids["o1"]) == b"o1", ignoring=[botocore.exceptions.ClientError])
-    assert [each["VersionId"] for each in versions(s3, "docs")[0] if each["Key"] == "one"] == ["null", ids["o1"]]
+    direct, older = [each["VersionId"] for each in versions(s3, "docs")[0] if each["Key"] == "one"]
+    assert (body_of(s3, "one", direct), older) == (b"direct", ids["o1"])
 
 
 def test_the_locks_of_older_versions_are_enforced(daemon, minio):
@@ -310,14 +311,15 @@ def test_an_import_of_versions_survives_crashes(daemon, minio):
             return result
 
         def puts(text):
-            return lambda request: request.method == "PUT" and text in request.key
+            """Matches the PUT of a segment of the log that contains `text`."""
+            return lambda request: request.method == "PUT" and text.encode() in request.body
 
         def restart():
             daemon.launch(env=credentials_of(minio))
 
-        s3 = crash_at(puts(".label"), lambda: adopt(daemon, service.url("*"), credentials_of(minio)))
+        s3 = crash_at(puts(ids["o1"]), lambda: adopt(daemon, service.url("*"), credentials_of(minio)))
         crash_at(lambda request: request.query.get("versionId") == ids["a1"], restart)
-        crash_at(puts("versions/docs/a/"), restart)
+        crash_at(puts(ids["a1"]), restart)
 
         # The last attempt finds that the credentials may not read one version.
         service.rules[:] = [lambda request: request.query.get("versionId") == "null" and refuse(403, "AccessDenied")]
@@ -341,7 +343,7 @@ def test_a_direct_write_between_two_attempts_duplicates_no_version(daemon, minio
     with FakeS3(upstream=minio.url) as service:
         service.rules[:] = [refuse_version(ids["a1"])]
         s3 = adopt(daemon, service.url("*"), credentials_of(minio))
-        eventually(lambda: any(b"docs/one" in path.read_bytes() for path in daemon.home.glob("new/**/*.label")),
+        eventually(lambda: any(ids["o1"].encode() in path.read_bytes() for path in daemon.home.glob("new/.godwit/log/*")),
                    ignoring=(FileNotFoundError,))
         # No attempt may reach the key during the direct write; see rare-faults.md for that race.
         is_between_attempts = threading.Event()
@@ -359,13 +361,13 @@ def test_a_direct_write_between_two_attempts_duplicates_no_version(daemon, minio
         eventually(lambda: time.time() > modified + 1)  # godwit dates adopted objects in seconds.
         old.put_object(Bucket="docs", Key="one", Body=b"direct")
         daemon.cli("jobs", "sync")
-        # The target keeps the replaced version, and the primary copies it from there.
-        eventually(lambda: old.list_objects_v2(Bucket="godwit-system", Prefix=".godwit/versions/docs/one/")["KeyCount"])
+        installed(daemon.home / "new/docs/one", b"direct")
         daemon.wait_settled().stop()
         service.rules[:] = []
         daemon.start(env=credentials_of(minio))
         listed = when_served(s3.list_object_versions, Bucket="docs", Prefix="one")["Versions"]
         assert [each["VersionId"] for each in listed[1:]] == [ids["o1"]]
+        assert body_of(s3, "one", ids["o1"]) == b"o1"
         daemon.stop()
 
 
@@ -482,8 +484,9 @@ def test_unreadable_objects_are_listed_and_reported_until_they_are_resolved(daem
             return {path.name: path.read_bytes() for path in (daemon.home / "new/bucket").iterdir()}
 
         eventually(lambda: re.search("3 (are )?holes", str(attention(daemon))))
-        assert daemon.cli("status", expect=None).returncode != 0
-        assert "bucket/released" in daemon.cli("review", expect=None).stdout
+        # A hole is not reported while its copy is being tried again.
+        eventually(lambda: daemon.cli("status", expect=None).returncode != 0)
+        eventually(lambda: "bucket/released" in daemon.cli("review", expect=None).stdout)
         assert when_served(s3.list_objects_v2, Bucket="bucket")["KeyCount"] == 4
 
         when_served(s3.delete_object, Bucket="bucket", Key="deleted")
@@ -495,7 +498,8 @@ def test_unreadable_objects_are_listed_and_reported_until_they_are_resolved(daem
             return not {"holes", "dead_letters"} & attention(daemon).keys()
 
         eventually(is_resolved)
-        eventually(lambda: copies() == {"released": b"old", "rewritten": b"new", "usual": b"old"})
+        eventually(lambda: copies() == {"released": b"old", "rewritten": b"new", "usual": b"old"},
+                   ignoring=(FileNotFoundError,))
         daemon.stop()
 
 

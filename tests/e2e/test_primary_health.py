@@ -7,7 +7,6 @@ import time
 
 import pytest
 
-from support.cores import IS_ON_LOG
 from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE
 from support.fake_s3 import CREDENTIALS, FakeS3, hold_until, refuse
 from support.regions import REGIONS, Regions, reroute
@@ -62,8 +61,8 @@ def test_a_primary_whose_writes_hang_is_replaced(daemon, bucket):
     released = threading.Event()
     bucket.rules.append(lambda request: request.method == "PUT" and hold_until(released))
     try:
-        if IS_ON_LOG:  # The hung store may still append the entry, so the outcome is unknown.
-            assert b'"outcome":"unknown"' in daemon.request("PUT", f"{GROUP}/objects/k", b"x")[1]
+        # The hung store may still append the entry, so the outcome is unknown.
+        assert b'"outcome":"unknown"' in daemon.request("PUT", f"{GROUP}/objects/k", b"x")[1]
         daemon.put("k")
         assert daemon.status()["primary"] == "b"
     finally:

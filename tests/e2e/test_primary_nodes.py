@@ -4,11 +4,10 @@ import os
 import re
 import threading
 import time
-from concurrent.futures import ThreadPoolExecutor, as_completed
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from support.cores import IS_ON_LOG, old_core_only
 from support.daemon import SLOW_PRIMARY_TOLERANCE
 from support.gateway import (KEY_SECTION, MIB, b64, client_of, etag_of, multipart_etag_of, noise,
                              raises_s3_error)
@@ -100,46 +99,6 @@ def test_no_write_fails_while_the_primary_stops(regions, etcd):
     assert "failover_triggered" not in regions["nyc3"].log()
 
 
-@pytest.mark.slow
-@old_core_only("on the log, a body belongs to no epoch, so no move waits for an upload")
-def test_a_switchover_waits_for_a_large_upload_but_a_failover_does_not(regions):
-    def start_switchover(pool, new):
-        """Requests two switchovers. The rejection of one proves that the other has begun."""
-        moves = [pool.submit(regions.cli, "nyc3", "switchover", new, "--yes") for _ in range(2)]
-        rejected = next(as_completed(moves))
-        assert "another switchover or failover is in progress" in rejected.result()
-        moves.remove(rejected)
-        return moves[0]
-
-    def run_failover(pool, new):
-        move = pool.submit(regions.cli, "nyc3", "failover", new, "--yes")
-        move.result()
-        return move
-
-    regions.start(group=LONG_LEASE + SLOW_PRIMARY_TOLERANCE)
-    for command, old, new in (("switchover", "sgp1", "fra1"), ("failover", "fra1", "sgp1")):
-        finish_upload = threading.Event()
-
-        def body():
-            yield bytes(40 * MIB)
-            finish_upload.wait()
-
-        with ThreadPoolExecutor(3) as pool:
-            try:
-                upload = pool.submit(regions.put, "nyc3", f"large-{command}", body())
-                store = regions[old].home / f"{old}-documents"
-                eventually(lambda: any(store.glob(".godwit/uploads/*")))
-                move = (start_switchover if command == "switchover" else run_failover)(pool, new)
-                assert regions.put("nyc3", "small") == 200
-                assert regions.put("nyc3", "another-large", bytes(9 * MIB)) == 200
-                assert move.done() == (command == "failover")
-            finally:
-                finish_upload.set()
-            assert " done" in move.result()
-            assert (upload.result() == 200) == (command == "switchover")
-
-
-@pytest.mark.usefixtures("on_the_log")
 @pytest.mark.parametrize("command", ["switchover", "failover"])
 def test_a_large_upload_outlasts_a_move_of_the_primary(regions, command):
     def body():
@@ -176,7 +135,7 @@ def test_while_etcd_is_down_the_primary_keeps_serving_and_is_not_replaced(region
 
 
 @pytest.mark.slow
-def test_without_etcd_a_manual_failover_keeps_the_writes_of_both_primaries(regions):
+def test_without_etcd_a_former_primary_takes_no_write_alone(regions):
     regions.start()
     regions["sgp1"].kill()
     eventually(lambda: "the group has neither a witness nor etcd" in regions.cli("nyc3", "status"))
@@ -185,18 +144,15 @@ def test_without_etcd_a_manual_failover_keeps_the_writes_of_both_primaries(regio
     for region in TARGETS:
         regions[region].kill()
     regions.launch("sgp1")
-    if IS_ON_LOG:  # A primary that cannot commit in the group's mode begins no epoch.
-        eventually(lambda: "refused writes" in regions.cli("sgp1", "status"))
-        assert regions.put("sgp1", "k?mode=async", b"written at sgp1") == 503
-    else:
-        eventually(lambda: regions.put("sgp1", "k?mode=async", b"written at sgp1") == 200)
+    # A primary that cannot commit in the group's mode begins no epoch.
+    eventually(lambda: "refused writes" in regions.cli("sgp1", "status"))
+    assert regions.put("sgp1", "k?mode=async", b"written at sgp1") == 503
     for region in TARGETS:
         regions.launch(region)
     regions.wait_healthy()
     assert regions.status("sgp1")["primary"] == "fra1"
     assert regions.get("nyc3", "k") == b"written at fra1", "the later epoch wins"
-    items = json.loads(regions.request("sgp1", "GET", "/review")[1])["items"]
-    assert [(item["kind"], item["key"]) for item in items] == ([] if IS_ON_LOG else [("set_aside", "k")])
+    assert json.loads(regions.request("sgp1", "GET", "/review")[1])["items"] == []
 
 
 def test_a_node_with_different_settings_is_rejected_with_both_values(regions):

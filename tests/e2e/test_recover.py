@@ -8,7 +8,6 @@ import pytest
 
 from support import sites
 from support.commands import assert_error, run_tool, summary, write_file
-from support.cores import IS_ON_LOG
 from support.recovery import POLICY, fill, running, running_recovered, versions_in
 from support.serving import client_for, listen_options, serving, wait_until_well
 from support.wait import eventually
@@ -134,7 +133,6 @@ def test_two_sites_are_rebuilt_from_the_store_of_one_and_fail_over(godwit, make_
     sites.start(a)  # The empty site reaches the witness first.
     eventually(lambda: a.status(sites.MAIN)["epoch"] == 1)
     sites.start(b)
-    eventually(lambda: a.status(sites.MAIN)["epoch"] > 1)
     sites.wait_in_sync(new)
     b.kill()
     s3, app = sites.client_at(a), sites.client_at(a, key["name"], key["secret"])
@@ -150,7 +148,7 @@ def test_recover_checks_the_store_and_the_secret_before_it_writes(godwit, ports)
     write_file(godwit.home / "wrong", b"0123456789abcdef" * 2)
     write_file(godwit.home / "plain/photos/cat.jpg")
     run_tool(godwit, "cp", "-r", "a", "stripped")
-    shutil.rmtree(godwit.home / "stripped/.godwit" / ("checkpoints" if IS_ON_LOG else "attributes"))
+    shutil.rmtree(godwit.home / "stripped/.godwit/checkpoints")
     before = sorted(godwit.home.rglob("*"))
     for arguments, code, phrase in [
             (("a",), 2, "secret is missing"),
@@ -159,7 +157,7 @@ def test_recover_checks_the_store_and_the_secret_before_it_writes(godwit, ports)
             (("plain", *SECRET), 4, "not a store of godwit"),
             (("absent", *SECRET), 4, "not a store of godwit"),
             ((f"rocksdb://{godwit.home}/plain", *SECRET), 4, "not a store of godwit"),
-            (("stripped", *SECRET), 4, "a part of its log" if IS_ON_LOG else "--xattrs"),
+            (("stripped", *SECRET), 4, "a part of its log"),
             (("a", *SECRET, "--data-dir", "state"), 4, "already holds")]:
         assert_error(godwit("recover", *arguments, expect=code), phrase)
     kept = summary(godwit, "recover", "a", *SECRET, "--dry-run")
@@ -178,18 +176,3 @@ def test_recover_keeps_the_names_and_reuses_no_state(godwit):
     assert '[groups.backups]\nprimary = "nyc3"' in (godwit.home / "1.toml").read_text()
     assert "cp FILE backups:NAME/" in godwit("recover", "b", "--new-secret", "--config", "3.toml").stdout
     assert_error(godwit("recover", "b", "--new-secret", "--config", "1.toml", expect=4), "exists")
-
-
-def test_recover_counts_the_holes_of_the_store(godwit):
-    write_file(godwit.home / "b/.godwit/group", b'{"group": "backups", "target": "nyc3"}')
-    for name in ("01", "02", "02.data"):
-        write_file(godwit.home / "b/.godwit/holes" / name)
-    assert summary(godwit, "recover", "b", "--new-secret", "--dry-run")["holes"] == 2
-    assert "has 2 holes" in godwit("recover", "b", "--new-secret").stdout
-
-
-def test_recover_warns_of_a_store_whose_cut_is_unknown(godwit):
-    write_file(godwit.home / "b/.godwit/group", b'{"group": "backups", "target": "nyc3"}')
-    assert not summary(godwit, "recover", "b", "--new-secret", "--dry-run")["torn"]
-    write_file(godwit.home / "b/.godwit/cut/record", b"damaged")
-    assert "THE STORE IS TORN" in godwit("recover", "b", "--new-secret").stdout

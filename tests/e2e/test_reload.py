@@ -3,7 +3,6 @@ import json
 
 import pytest
 
-from support.cores import IS_ON_LOG
 from support.ports import reserve_port
 from support.wait import eventually
 
@@ -36,18 +35,14 @@ def test_a_dry_run_predicts_the_reload_and_changes_nothing(daemon):
     eventually(lambda: targets_of(daemon) == ["b", "d"])
 
 
-def test_a_removed_store_returns_with_new_settings_or_not_at_all(daemon):
+def test_a_removed_store_returns_with_new_settings(daemon):
     daemon.configure().start().wait_settled()
     daemon.configure(stores=stores(daemon, "ab")).cli("config", "reload")
     eventually(lambda: targets_of(daemon) == ["b"])
     config = daemon.configure().config_path.read_text()
     daemon.write_config(config.replace("[stores.c]\n", '[stores.c]\nregion = "cloud"\n'))
-    if IS_ON_LOG:
-        daemon.cli("config", "reload")
-        assert [each["region"] for each in daemon.wait_settled().status()["targets"]][1:] == ["cloud"]
-        return
-    assert "previously used with another" in daemon.cli("config", "reload", expect=3).stdout
-    assert targets_of(daemon) == ["b"]
+    daemon.cli("config", "reload")
+    assert [each["region"] for each in daemon.wait_settled().status()["targets"]][1:] == ["cloud"]
 
 
 def test_only_the_url_of_a_node_in_use_needs_a_restart(make_daemon):
@@ -101,8 +96,8 @@ def test_the_configured_primary_has_a_priority_and_a_bandwidth_as_a_target(daemo
     configure('priority = 2, bandwidth = "1KiB"').start().wait_settled()
     daemon.cli("switchover", "b", "--yes")
     eventually(lambda: successor() == "c")  # With equal priorities, "a" would precede "c".
-    writes = {"large": b"x" * 1_000_000, "empty": b""}  # A quarter of an hour at the limit.
-    for key in reversed(writes) if IS_ON_LOG else writes:  # On the log, no write overtakes another.
+    writes = {"empty": b"", "large": b"x" * 1_000_000}  # A quarter of an hour at the limit.
+    for key in writes:  # No write overtakes another.
         daemon.put(key, writes[key])
         eventually((daemon.home / "c" / key).exists)
     eventually((daemon.home / "a/empty").exists)

@@ -3,7 +3,6 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from support.cores import IS_ON_LOG
 from support.regions import Regions
 from support.wait import eventually
 
@@ -20,14 +19,11 @@ def test_a_write_that_a_frozen_target_lacks_is_not_readable(regions):
         eventually(lambda key=key: regions.put("sgp1", key, b"first") == 200)
     with ThreadPoolExecutor(1) as pool, regions["fra1"].frozen():
         pool.submit(regions.put, "sgp1", "plan", b"second")
-        if IS_ON_LOG:  # No store shows an uncommitted entry, so a read need not wait for the commit.
-            log = regions["nyc3"].home / "nyc3-documents/.godwit/log"
-            eventually(lambda: any(b"second" in path.read_bytes() for path in log.iterdir()))
-        else:
-            eventually(lambda: regions.get("nyc3", "plan?from=nyc3") == b"second")
-        allowed = (503, 504, b"first") if IS_ON_LOG else (503, 504)
+        # No store shows an uncommitted entry, so a read need not wait for the commit.
+        log = regions["nyc3"].home / "nyc3-documents/.godwit/log"
+        eventually(lambda: any(b"second" in path.read_bytes() for path in log.iterdir()))
         for region in ("sgp1", "nyc3"):
-            assert regions.get(region, "plan?timeout=1s&preference=nearest") in allowed
+            assert regions.get(region, "plan?timeout=1s&preference=nearest") in (503, 504, b"first")
         assert regions.get("nyc3", "other") == b"first"
     eventually(lambda: regions.get("nyc3", "plan") == b"second")
 

@@ -1,7 +1,6 @@
 """A delete at a new primary hides a write that only the former primary has seen."""
 import json
 
-from support.cores import IS_ON_LOG
 from support.regions import REGIONS, Regions
 from support.wait import eventually
 
@@ -34,4 +33,4 @@ def test_a_deleted_key_stays_deleted_when_the_former_primary_returns(make_daemon
     output = regions.cli("nyc3", "review", "overwrite", review["items"][0]["id"], "--yes")
     assert [regions.get(region, "deleted") for region in REGIONS] == [b"stranded"] * 3, output
     assert review["items"][0]["id"] not in regions.cli("sgp1", "review", "--json")
-    assert ("replaced write" if IS_ON_LOG else "replaced by a restore") in regions.cli("fra1", "review")
+    assert "replaced write" in regions.cli("fra1", "review")

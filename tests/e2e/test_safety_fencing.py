@@ -1,4 +1,4 @@
-"""Requests that are in flight when the primary fails (rules 1 and 7 of tests/model/README.md)."""
+"""Requests that are in flight when the primary fails."""
 import json
 import socket
 from concurrent.futures import ThreadPoolExecutor

@@ -1,10 +1,8 @@
 """Initial sync: an incomplete replica is reported as such, and never calls an uncopied key absent."""
-import json
 import shutil
 
 import pytest
 
-from support.cores import IS_ON_LOG
 from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE
 from support.regions import REGIONS, Regions
 from support.wait import eventually
@@ -33,31 +31,13 @@ def test_a_primary_that_vanishes_during_the_first_copy_is_not_replaced_or_forgot
     new.mkdir(exist_ok=True)  # The daemon creates the directory too.
 
     path = f"{GROUP}/objects/doc0499"
-    if IS_ON_LOG:  # A store that has received nothing cannot take over, not even by force.
-        eventually(lambda: "in sync" in daemon.status().get("failover_hold", {}).get("why", ""))
-        assert daemon.cli("failover", "--yes", expect=None).returncode != 0
-        assert daemon.request("GET", path + "?timeout=2s")[0] in (503, 504)
-        away.rename(old)
-        eventually(lambda: daemon.request("GET", path) == (200, b"old"))
-        eventually(lambda: len(list(new.glob("doc*"))) == 500)
-        return
-    eventually(lambda: "new is still syncing" in daemon.status().get("failover_hold", {}).get("why", ""))
-    assert "syncing" in [problem["kind"] for problem in daemon.status()["attention"]]
-    assert "syncing: " in daemon.cli("status", "--max-lag", "1h", expect=1).stdout
-    assert b'godwit_syncing{group="g",target="new",region="new"} 1' in daemon.request("GET", "/metrics")[1]
-    plan = json.loads(daemon.cli("failover", "--json", expect=None).stdout)
-    assert "sync" in plan and not plan["exact"]
-
-    daemon.cli("failover", "--yes", expect=None)
-    assert daemon.status()["primary"] == "new"
-    assert daemon.request("GET", path)[0] == 503
-    assert daemon.request("PUT", path + "?expected=absent", b"new")[0] == 503
-    assert daemon.request("GET", f"{GROUP}/objects")[0] == 503
-
+    # A store that has received nothing cannot take over, not even by force.
+    eventually(lambda: "in sync" in daemon.status().get("failover_hold", {}).get("why", ""))
+    assert daemon.cli("failover", "--yes", expect=None).returncode != 0
+    assert daemon.request("GET", path + "?timeout=2s")[0] in (503, 504)
     away.rename(old)
     eventually(lambda: daemon.request("GET", path) == (200, b"old"))
-    eventually(lambda: "primary_sync" not in daemon.status())
-    assert len(list(new.glob("doc*"))) == 500
+    eventually(lambda: len(list(new.glob("doc*"))) == 500)
 
 
 @pytest.mark.quick
@@ -95,15 +75,11 @@ def test_a_replaced_primary_that_reaches_no_node_reports_no_absent_keys(make_dae
         shutil.rmtree(regions["sgp1"].home / lost)
 
     regions.launch("sgp1")
-    if IS_ON_LOG:  # The empty store takes no writes either.
-        eventually(lambda: regions.put("sgp1", "fresh", b"new") == 503)
-    else:
-        eventually(lambda: regions.put("sgp1", "fresh", b"new") == 200)
-        assert "primary_sync" in regions.status("sgp1")
+    # The empty store takes no writes either.
+    eventually(lambda: regions.put("sgp1", "fresh", b"new") == 503)
     assert regions.request("sgp1", "GET", "/objects")[0] == 503
     assert regions.get("sgp1", "k") == 503
 
     regions.launch("nyc3")  # One complete replica suffices.
-    eventually(lambda: "primary_sync" not in regions.status("sgp1"))
     eventually(lambda: regions.get("sgp1", "k") == b"old")
     eventually(lambda: regions.get("sgp1", "absent") == 404)

@@ -4,7 +4,6 @@ import threading
 
 import pytest
 
-from support.cores import IS_ON_LOG
 from support.daemon import GROUP
 from support.fake_s3 import FakeS3, hold_until
 from support.regions import REGIONS, Regions
@@ -81,9 +80,7 @@ def test_a_sync_write_fails_when_its_target_receives_no_data(daemon, target):
         status, body = daemon.request("PUT", f"{GROUP}/objects/k?mode=sync", bytes(1 << 20))
     finally:
         released.set()
-    # The log knows that the write has had no effect.
-    expected, cause = (503, b"has not taken the data") if IS_ON_LOG else (504, b"no data was copied for")
-    assert status == expected and cause in body, body
+    assert status == 503 and b"has not taken the data" in body, body
 
 
 @pytest.mark.slow

@@ -3,7 +3,6 @@ import os
 
 import pytest
 
-from support.cores import IS_ON_LOG
 from support.daemon import GROUP
 from support.gateway import MIB, noise
 from support.plain_files import installed, only_older_version
@@ -39,20 +38,14 @@ def older_version(gateway, store):
 
 
 @pytest.mark.parametrize("store", ["dir", "dir2"])
-def test_verify_and_repair_cover_older_versions_and_records(gateway, store):
+def test_verify_and_repair_cover_older_versions(gateway, store):
     del gateway.stores["rocks"]  # two stores cannot vote, so the checksum must decide
     put_locked_version(gateway.start())
-    # The log has the records, which therefore have no files.
-    records = [] if IS_ON_LOG else list((gateway.home / store / ".godwit/system/versioning").iterdir())
-    good = {path: path.read_bytes() for path in records}
-    for path in *records, older_version(gateway, store):
-        corrupt(path)
+    corrupt(older_version(gateway, store))
     report = gateway.daemon.cli("jobs", "verify", "--level", "content", expect=1).stdout
-    for name in ["k"] if IS_ON_LOG else [".godwit/versions/k/~", ".godwit/system/versioning/"]:
-        assert f"different {name}" in report
+    assert "different k" in report
     assert "--group g --level content" in gateway.daemon.cli("status", expect=1).stdout
     gateway.daemon.cli("jobs", "repair", "--level", "content")
-    assert {path: path.read_bytes() for path in good} == good
     assert older_version(gateway, store).read_bytes() == b"monday"
 
 

@@ -16,7 +16,6 @@ from cryptography import x509
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, load_pem_private_key
 
-from support.cores import IS_ON_LOG
 from support.daemon import CONNECTION_ERRORS, GROUP, make_certificate, write_private
 from support.fake_s3 import CREDENTIALS, FakeS3, refuse
 from support.gateway import KEY, MIB, SECRET, client_of, raises_s3_error
@@ -173,12 +172,10 @@ def test_a_stalled_upload_does_not_block_a_switchover(gateway, hold, port):
         connection.sendall(bytes(30 * MIB))  # More than the buffers hold, so the write has begun.
         move = {"to": "dir2", "dry_run": False, "max_wait": "1s"}
         eventually(lambda: daemon.request("POST", f"{GROUP}/switchover", move)[0] == 200)
-        if IS_ON_LOG:  # The upload outlasts the move, and blocks no write.
-            gateway.put("other")
-            connection.sendall(bytes(30 * MIB))
-            connection.shutdown(socket.SHUT_RDWR)
-        else:
-            assert connection.recv(12) == b"HTTP/1.1 503"
+        # The upload outlasts the move, and blocks no write.
+        gateway.put("other")
+        connection.sendall(bytes(30 * MIB))
+        connection.shutdown(socket.SHUT_RDWR)
     with raises_s3_error(404, "NoSuchKey"):
         gateway.get("k")
 
@@ -209,15 +206,13 @@ def test_incomplete_uploads_expire(gateway, primary):
 
 def test_an_upload_that_cannot_expire_appears_in_the_status(gateway):
     with with_bucket_as_primary(gateway, s3='upload_expiry = "2s"\n') as s3:
-        folder = "/bodies/" if IS_ON_LOG else "/uploads/"
-        s3.rules.append(lambda request: (("delete" in request.query and folder.encode() in request.body)
-                                         or (IS_ON_LOG and request.method == "DELETE" and folder in request.key))
+        s3.rules.append(lambda request: (("delete" in request.query and b"/bodies/" in request.body)
+                                         or (request.method == "DELETE" and "/bodies/" in request.key))
                         and refuse(403, "AccessDenied"))
         upload = gateway.create_upload("k")
-        if IS_ON_LOG:  # There, only the parts are objects.
-            gateway.upload_part(upload, 1, b"part")
-        eventually(lambda: ("cannot delete replaced data" if IS_ON_LOG else "cannot expire incomplete uploads")
-                   in repr(gateway.daemon.status()["attention"]))
+        # An upload without a part has no object in the store.
+        gateway.upload_part(upload, 1, b"part")
+        eventually(lambda: "cannot delete replaced data" in repr(gateway.daemon.status()["attention"]))
         s3.rules.clear()
         eventually(lambda: not gateway.daemon.status()["attention"])
 
@@ -288,19 +283,13 @@ def test_a_service_that_miscopies_parts_gets_them_streamed(gateway, key):
         etag = client.upload_part(**where, PartNumber=1, Body=bytes(9 * MIB))["ETag"]
         client.complete_multipart_upload(
             **where, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": etag}]})
-        # Once the upload's parts are gone, the target has to copy the object itself.
         objects = s3.memory.buckets["bucket"].objects
-        eventually(lambda: not any("/.godwit/parts/" in name for name in list(objects)))
-        tried = list(copies)
-        copies.clear()
         assert gateway.daemon.request("POST", f"{GROUP}/targets/b/resume")[0] == 204
         eventually(lambda: f"b/{key}" in objects, timeout=30)
-        if IS_ON_LOG:  # Each store assembles its own parts, whose names do not depend on the key.
-            eventually(lambda: f"a/{key}" in objects)
-            assert tried or copies
-            gateway.daemon.wait_settled().verify("--level", "content")
-        else:
-            assert bool(copies) == (key == "plain")
+        # Each store assembles its own parts, whose names do not depend on the key.
+        eventually(lambda: f"a/{key}" in objects)
+        assert copies
+        gateway.daemon.wait_settled().verify("--level", "content")
 
 
 def test_names_that_a_store_could_rewrite_are_reserved_too(gateway):
@@ -373,16 +362,14 @@ def test_errors_do_not_name_the_stores(gateway):
     gateway.stores["dir"] += "?escape_keys=no"
     gateway.start().put("file")
     messages = [message("GET", "/bucket/missing")]
-    if IS_ON_LOG:  # A refused name fails no write, but a lost body fails a read.
-        gateway.put("lost", bytes(MIB))
-        for store in ("dir", "dir2"):
-            installed(gateway.home / store / "lost")
-        gateway.daemon.wait_settled().request("POST", f"{GROUP}/targets/rocks/pause")
-        for store in ("dir", "dir2"):
-            (gateway.home / store / "lost").unlink()
-        messages.append(message("GET", "/bucket/lost"))
-    else:
-        messages.append(message("PUT", "/bucket/file/below"))
+    # A refused name fails no write, but a lost body fails a read.
+    gateway.put("lost", bytes(MIB))
+    for store in ("dir", "dir2"):
+        installed(gateway.home / store / "lost")
+    gateway.daemon.wait_settled().request("POST", f"{GROUP}/targets/rocks/pause")
+    for store in ("dir", "dir2"):
+        (gateway.home / store / "lost").unlink()
+    messages.append(message("GET", "/bucket/lost"))
     gateway.daemon.kill()
     gateway.daemon.data_dir = gateway.home / "other-data"
     gateway.stores = {"new": f"file://{gateway.home}/new"}
@@ -626,9 +613,9 @@ def test_nodes_can_require_client_certificates(make_daemon, tmp_path):
     with pytest.raises(CONNECTION_ERRORS):
         stranger.request("POST", "/g/a/who")
     stranger.tls.load_cert_chain(certificate, key)
-    status, body = stranger.request("POST", "/g/a/who", headers={"X-Godwit-Protocol": "1-999"})
-    # Every call of the log needs a binary request, but only an admitted caller gets this response.
-    assert b"does not know the call 'who'" in body if IS_ON_LOG else status == 200
+    _, body = stranger.request("POST", "/g/a/who", headers={"X-Godwit-Protocol": "1-999"})
+    # Every call needs a binary request, but only an admitted caller gets this response.
+    assert b"does not know the call 'who'" in body
 
 
 # The audit trail

@@ -12,11 +12,11 @@ import pytest
 
 from support import relay
 from support.commands import unwrapped
-from support.cores import IS_ON_LOG
 from support.daemon import GROUP, paths_below
 from support.fake_s3 import FakeS3, refuse
-from support.gateway import KEY, SECRET, client_of, noise, raises_s3_error
+from support.gateway import KEY, SECRET, noise, raises_s3_error
 from support.minio import Minio
+from support.plain_files import installed
 from support.ports import reserve_port
 from support.relay import Relay
 from support.sharded import TOKEN, Node, ShardedGroup, bucket_in
@@ -104,7 +104,7 @@ def check_s3_across_shards(node):
 @pytest.mark.quick
 def test_buckets_copies_and_access_keys_span_the_shards(node):
     check_s3_across_shards(node)
-    assert (node.home / "b" / BUCKETS[3] / "k").read_bytes() == b"1"
+    installed(node.home / "b" / BUCKETS[3] / "k", b"1")
 
 
 def test_a_change_of_an_access_key_applies_to_every_shard_at_once(node):
@@ -327,13 +327,10 @@ class TestSeveralNodes:
         assert [node.stop() for node in group.nodes] == [0, 0, 0]
 
     @pytest.mark.parametrize("others", [("nyc",), ()], ids=["two regions", "one region"])
-    def test_a_takeover_needs_no_epoch_and_no_scan(self, make_group, others):
+    def test_a_takeover_needs_no_epoch(self, make_group, others):
         group = make_group(others=others, group=SEMI_SYNC * len(others)).start()
         group.create_buckets()
         victim, survivor = group.fra
-        store = client_of(group.minio.url, Minio.ACCESS_KEY, Minio.SECRET_KEY)
-        for bucket in BUCKETS:  # A scan would import these objects.
-            store.put_object(Bucket=Minio.BUCKET, Key=f"{bucket}/unscanned", Body=b"x")
         s3 = group.nodes[-1].s3()
         for fault in (signal.SIGKILL, signal.SIGSTOP, signal.SIGTERM):
             write_everywhere(victim.s3(), b"old")
@@ -353,8 +350,6 @@ class TestSeveralNodes:
                 assert body == fault.name.encode()
             group.wait_settled()
         assert survivor.status()["epoch"] == 1
-        if not IS_ON_LOG:  # There, a scan in the background follows every crash.
-            assert {s3.list_objects_v2(Bucket=bucket)["KeyCount"] for bucket in BUCKETS} == {1}
 
     def test_a_location_survives_a_takeover_with_its_reloaded_settings(self, make_group):
         group = make_group(shards=2, group=SEMI_SYNC)
@@ -533,9 +528,9 @@ class TestSeveralNodes:
                            and refuse(500, "InternalError"))
         write_everywhere(victim.s3(), b"1", buckets)
         assert set(group.owners()) == {survivor}
-        # On the log, the role visits nyc if only nyc has received the write that failed.
+        # The role visits nyc if only nyc has received the write that failed.
         eventually(lambda: {shard["primary"] for shard in survivor.status()["shards"]} == {"fra"})
-        assert survivor.status()["epoch"] == 1 or (IS_ON_LOG and "last_failover" not in survivor.status())
+        assert survivor.status()["epoch"] == 1 or "last_failover" not in survivor.status()
         store.rules.clear()
         group.wait_settled()
 

@@ -2,13 +2,11 @@
 import pathlib
 import shutil
 import socket
-import subprocess
 import tomllib
 
 import pytest
 
-from support.commands import read_tree, run_tool, summary, unwrapped, write_file
-from support.cores import old_core_only
+from support.commands import read_tree, run_tool, summary, write_file
 from support.gateway import MIB, noise
 from support.recovery import fill, running_recovered
 from support.serving import client_for, listen_options, serving, wait_until_well
@@ -104,17 +102,3 @@ def test_a_copied_store_keeps_its_protections(godwit, lost):
     with running_recovered(godwit, access, keys) as s3:
         assert len(s3.list_object_versions(Bucket="books", Prefix="ledger")["Versions"]) == 2
         assert s3.get_object(Bucket="books", Key="large")["Body"].read() == LARGE
-
-
-@old_core_only("the log has all metadata, so no copy of a store loses any")
-def test_a_copied_store_without_its_metadata_is_not_served(godwit):
-    access, _ = copy_with_cp(godwit)
-    for folder in ("state/main", "b", "a/.godwit/attributes"):
-        shutil.rmtree(godwit.home / folder)
-    records, s3 = read_tree(godwit.home / "a/.godwit/system"), client_for(access)
-    with godwit.background("run", stderr=subprocess.DEVNULL):
-        eventually(lambda: "lost the metadata" in unwrapped(godwit("status", expect=None).stdout))
-        with pytest.raises(s3.exceptions.ClientError):
-            s3.delete_object(Bucket="books", Key="ledger")
-    assert (godwit.home / "a/books/ledger").exists()
-    assert read_tree(godwit.home / "a/.godwit/system") == records

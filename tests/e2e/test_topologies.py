@@ -116,7 +116,7 @@ def start_with_two_disks(make_daemon, minio, mode):
     return sites
 
 
-def test_a_second_disk_is_no_automatic_successor_in_async_mode(on_the_log, make_daemon, minio, set_test_hook):
+def test_a_second_disk_is_no_automatic_successor_in_async_mode(make_daemon, minio, set_test_hook):
     set_test_hook("GODWIT_TEST_LOSS_PAUSE", "0s")
     home, office = start_with_two_disks(make_daemon, minio, "async")
     eventually(lambda: {each["name"]: each["standing"] for each in home.status(MAIN)["targets"]}["office"] == "in_sync")
@@ -125,7 +125,7 @@ def test_a_second_disk_is_no_automatic_successor_in_async_mode(on_the_log, make_
     assert office.status(MAIN)["primary"] == "office"
 
 
-def test_two_disks_of_one_node_acknowledge_no_sync_write(on_the_log, make_daemon, minio):
+def test_two_disks_of_one_node_acknowledge_no_sync_write(make_daemon, minio):
     home, office = start_with_two_disks(make_daemon, minio, "sync")
     home.godwit("switchover", "office", "--yes", "--node", "home")
     wait_for_targets(office, "home", "disk2")

@@ -10,7 +10,6 @@ import subprocess
 import pytest
 
 from support.collector import Collector, opentelemetry_python
-from support.cores import IS_ON_LOG
 from support.gateway import Gateway, raises_s3_error
 from support.pages import all_commands_of
 from support.programs import run
@@ -120,14 +119,11 @@ def test_trace_shows_the_requests_that_match_its_filters(daemon):
         return {" ".join(filter(None, map(stage.get, ("kind", "store", "operation")))) for stage in request["stages"]}
 
     assert (written["request_id"], written["bytes"], written["status"]) == (put, 4, 200)
-    # The log appends a small body together with its entry.
-    writes = {f"store {gateway.primary} append"} if IS_ON_LOG else {
-        "catalog", *(f"store {name} put" for name in gateway.stores)}
-    assert stages(written) >= {"admission", "client", "commit", "target rocks", *writes}
+    # A small body is appended together with its entry.
+    assert stages(written) >= {"admission", "client", "commit", "target rocks", f"store {gateway.primary} append"}
     assert all(0 <= stage["start_ms"] <= stage["start_ms"] + stage["duration_ms"] <= written["duration_ms"] + 0.01
                for stage in written["stages"])
-    calls = ["read"] if IS_ON_LOG else ["get", "read"]  # The log may still have the body in memory.
-    assert stages(read) >= {f"store {gateway.primary} {call}" for call in calls}
+    assert f"store {gateway.primary} read" in stages(read)  # A body in memory needs no get.
     assert (missed["error"], missed["fault"]) == ("NoSuchKey", False)
 
 
@@ -140,11 +136,11 @@ def test_the_commands_of_the_guide_work(daemon):
 
 @pytest.mark.tools
 @pytest.mark.parametrize("mode, conditions, expected", [
-    # The group forwards a plain write, and the primary pushes that write to its target.
-    ("semi_sync", {}, {("a", "forwarded put"), ("a", "commit"), ("a", "target b"), ("b", "replicate")}),
-    # The gateway forwards a conditional write, and the target copies the object later.
-    ("async", {"If-None-Match": "*"}, {("a", "PutObject"), ("b", "copy")})])
-def test_one_trace_spans_the_client_both_nodes_and_both_stores(two_sites, collector, mode, conditions, expected):
+    # The group forwards a plain write, whose commit waits for the target.
+    ("semi_sync", {}, {("a", "forwarded put"), ("a", "commit"), ("a", "target b")}),
+    # The gateway forwards a conditional write.
+    ("async", {"If-None-Match": "*"}, {("a", "PutObject")})])
+def test_one_trace_spans_the_client_and_both_nodes(two_sites, collector, mode, conditions, expected):
     traceparent = run(opentelemetry_python(), "-c", CLIENT, collector.url, env={}).strip()
     _, b = two_sites(mode, f'otlp_endpoint = "{collector.url}"\nsample_one_in = 0\nslow_request = "0"\n')
     eventually(lambda: client_at(b).head_object(Bucket="docs", Key="first"), ignoring=[Exception])
@@ -156,7 +152,7 @@ def test_one_trace_spans_the_client_both_nodes_and_both_stores(two_sites, collec
     def whole_trace():
         spans = [span for span in collector.spans() if span["trace"] == traceparent.split("-")[1]]
         assert {(span.get("service.instance.id"), span["name"]) for span in spans if span["parent"]} >= expected | {
-            ("b", "PutObject"), ("b", "admission"), ("b", "forward a"), ("a", "store a put"), ("b", "store b put")}
+            ("b", "PutObject"), ("b", "admission"), ("b", "forward a"), ("a", "store a append")}
         return spans
 
     spans = eventually(whole_trace, interval=0.5)
@@ -165,7 +161,7 @@ def test_one_trace_spans_the_client_both_nodes_and_both_stores(two_sites, collec
     assert len(by_id) == len(spans) and root["name"] == "upload"
     for span in spans:
         assert span is root or root["start"] <= span["start"] <= span["end"] and span["parent"] in by_id
-    served = [span for span in spans if span["name"] in ("PutObject", "forwarded put", "replicate")]
+    served = [span for span in spans if span["name"] in ("PutObject", "forwarded put")]
     assert {span["godwit.request_id"] for span in served} == {request}
     assert all(span["trace"] == root["trace"] or span["status"] == 2 for span in collector.spans()
                if "godwit.request_id" in span), "only sampled requests and server errors are exported"

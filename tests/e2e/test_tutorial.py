@@ -4,6 +4,7 @@ import re
 import subprocess
 
 from support.buckets import only_on_ceph
+from support.hooks import AMPLE_SPACE
 from support.pages import ROOT
 from support.ports import reserve_port
 from support.wait import DEFAULT_TIMEOUT
@@ -43,8 +44,8 @@ def check_tutorial(build, checkout, replacements, credentials):
     for old, new in {**replacements, "127.0.0.1:7070": api}.items():
         assert old in script
         script = script.replace(old, new)
-    env = {"HOME": str(checkout), "GODWIT_API_LISTEN": api, "GODWIT_API": f"http://{api}",
-           **{name: os.environ[name] for name in ("PATH", "GODWIT_TEST_AMPLE_SPACE", *credentials)}}
+    env = {"HOME": str(checkout), "GODWIT_API_LISTEN": api, "GODWIT_API": f"http://{api}", **AMPLE_SPACE,
+           **{name: os.environ[name] for name in ("PATH", *credentials)}}
     output = subprocess.run(["bash", "-c", script], stdout=subprocess.PIPE, text=True,
                             stderr=subprocess.STDOUT, env=env, cwd=checkout).stdout
 

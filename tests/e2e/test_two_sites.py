@@ -89,7 +89,7 @@ def test_a_lost_primary_does_not_lack_its_own_unreplicated_writes(sites, minio):
     assert "after the recovery point 20" in cli(b, "failover", "--history", expect=None)
 
 
-def test_writes_drop_a_target_whose_data_dir_hangs(sites, minio, tmp_path):
+def test_writes_drop_a_target_whose_store_hangs_but_not_for_its_data_dir(sites, minio, tmp_path):
     a, b = sites
     disk = SickDisk(tmp_path)
     init(sites, "--witness", minio.store_url, env=witness_keys(minio))
@@ -99,8 +99,11 @@ def test_writes_drop_a_target_whose_data_dir_hangs(sites, minio, tmp_path):
     config = tomllib.loads((b.home / "godwit.toml").read_text())
     with disk.fault("hung", b.home / config["node"]["data_dir"].format(node="b")):
         write(a, "second")
+        wait_in_sync(sites)
+    with disk.fault("hung", b.home / "b/objects"):
+        write(a, "third")
         assert a.status(MAIN)["targets"][0]["standing"] == "behind"
-        eventually(lambda: "catalog have made no progress" in repr(a.status(MAIN)["targets"]))
+        eventually(lambda: a.status(MAIN)["targets"][0]["health"] == "unhealthy")
     wait_in_sync(sites)
 
 
@@ -128,7 +131,7 @@ def test_a_witness_with_the_state_of_an_earlier_group_is_reported(sites, minio, 
         new.host, new.port = old.host, old.port
     init(rebuilt, "--witness", minio.store_url, env=witness_keys(minio))
     launch(*rebuilt)
-    eventually(lambda: "the recorded primary 'a' is not in the config" in (text := cli(rebuilt[0], "status", expect=None))
+    eventually(lambda: "config omits 'a'" in (text := cli(rebuilt[0], "status", expect=None))
                and "no earlier group has left its state there" in text)
 
 
@@ -162,9 +165,10 @@ def test_a_site_is_not_ready_before_it_knows_its_buckets_and_keys(sites, minio):
     wait_in_sync(sites)
     b.kill()
     a.kill()
-    shutil.rmtree(a.home / "a/data")  # Now only b can tell whether the store of a is complete.
-    start(a)
-    eventually(lambda: a.status(MAIN)["primary_health"] == "healthy")
+    for lost in ("data", "objects"):  # Only b has the buckets and the keys.
+        shutil.rmtree(a.home / "a" / lost)
+    launch(a)
+    eventually(lambda: a.status(MAIN)["targets"][0]["health"] == "unhealthy", ignoring=(OSError,))
     assert a.request("GET", "/readyz")[0] == 503
     assert b"godwit_ready 0" in a.request("GET", "/metrics")[1]
     start(b)

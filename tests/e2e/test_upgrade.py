@@ -11,13 +11,12 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from support.cores import IS_ON_LOG
 from support.gateway import KEY_SECTION, MIB, client_of, etag_of, noise, raises_s3_error
 from support.ports import reserve_port
 from support.regions import REGIONS, Regions
 from support.wait import eventually
 
-PROTOCOL = 100 if IS_ON_LOG else 17
+PROTOCOL = 100
 # Keeps a CPU-starved daemon from being replaced.
 NO_FAILOVER_BY_LOAD = 'failover_detection_window = "20s"\nfailover_check_timeout = "5s"\n'
 
@@ -152,7 +151,6 @@ def test_unknown_calls_and_unsupported_versions_get_clear_errors(regions, make_d
         headers = {"X-Godwit-Protocol": versions} if versions else {}
         return node.request("POST", f"/documents/sgp1/{name}", headers=headers)[1].decode("latin-1")
 
-    assert IS_ON_LOG or call("who", f"{PROTOCOL}-{PROTOCOL + 1}").lstrip().startswith("+")
     assert f"to {PROTOCOL}, but its caller 98 to 99" in call("who", "98-99")
     assert "its caller names no version" in call("who", None)
     for name in ("future", "primary/future"):

@@ -55,8 +55,6 @@ def test_small_requests_keep_their_numbers_of_system_calls(gateway):
     gateway.daemon.start(under=("strace", "-D", "-f", "-e", f"trace=!{UNSTEADY_CALLS}", "-o", trace))
     s3.create_bucket(Bucket="bucket")
     gateway.put("folder/stays")
-    for number in range(256):  # Otherwise the random version IDs decide which requests create these.
-        (gateway.home / f"dir/.godwit/attributes/{number:02x}").mkdir(exist_ok=True)
 
     def put(key):
         gateway.put(key, noise(4096))
@@ -69,16 +67,16 @@ def test_small_requests_keep_their_numbers_of_system_calls(gateway):
         assert calls.total() <= expected + SLACK, calls
         assert calls["fsync"] + calls["fdatasync"] <= fsyncs, calls
 
-    check(put, 23, fsyncs=3)
+    check(put, 16, fsyncs=1)
     check(gateway.get, 13)
     calls_of(trace, gateway.get)  # The first read may have come too early to be remembered.
     check(gateway.get, 9)
     check(gateway.head, 4)
-    check(delete, 24, fsyncs=2)
+    check(delete, 12, fsyncs=1)
     enable_versioning(s3)
-    check(put, 32, fsyncs=3)
-    check(put, 79, fsyncs=7)
-    check(delete, 80, fsyncs=8)
+    check(put, 16, fsyncs=1)
+    check(put, 16, fsyncs=1)
+    check(delete, 14, fsyncs=1)
 
 
 def test_an_upload_is_written_once_and_its_version_is_never_copied(gateway):

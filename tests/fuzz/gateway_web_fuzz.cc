@@ -25,8 +25,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     }
   }
   if (const auto form = Form::parse("multipart/form-data; boundary=b", text)) {
-    must(form->file_offset <= size &&
-         !Authenticator({AccessKey{"key", "secret"}}).check_form(*form, WallTime()));
+    const AccessKey key{"key", "secret"};
+    Authenticator authenticator({key});
+    must(form->file_offset <= size && !authenticator.check_form(*form, WallTime()));
     const auto put = form->to_put({});
     must(!put || (!put->key.empty() && !put->headers.find("x-amz-copy-source")));
   }

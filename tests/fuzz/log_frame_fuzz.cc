@@ -1,7 +1,7 @@
 #include <cstdint>
 
 #include "base/crc.h"
-#include "log/stored/frame.h"
+#include "replica/log/frame.h"
 #include "support/must.h"
 
 namespace {

@@ -1,4 +1,4 @@
-"""The command line and the report that the models with mutants share. See README.md."""
+"""The command line and the report of a model with mutants. See README.md."""
 import argparse
 
 
@@ -9,28 +9,6 @@ def parse_seeds(description, default_runs):
     parser.add_argument("seed", nargs="?", type=int, default=1, help="the first seed")
     arguments = parser.parse_args()
     return range(arguments.seed, arguments.seed + arguments.runs)
-
-
-def run_histories(description, model, mutants):
-    """Checks the mutants' scripts and random histories in every setup. Returns the exit status.
-
-    `model` is a module with `SETUPS`, `random_history`, `failure_of` and `shorten`.
-    """
-    seeds = parse_seeds(description, default_runs=1000)
-    scripts = [mutant.history for mutant in mutants]
-    histories = scripts + [model.random_history(seed, scripts) for seed in seeds]
-
-    def first_failure(setup):
-        for history in histories:
-            if model.failure_of(history, setup):
-                shortest = model.shorten(history, setup)
-                return f"{setup}: {shortest}: {model.failure_of(shortest, setup)}"
-        return None
-
-    return run(
-        f"{len(seeds)} random histories and {len(scripts)} scripts in {len(model.SETUPS)} setups",
-        [first_failure(setup) for setup in model.SETUPS],
-        mutants, lambda mutant: model.failure_of(mutant.history, mutant.setup, mutant.protocol))
 
 
 def run(subject, failures, mutants, catch):

@@ -1,22 +1,22 @@
 set_directory_properties(PROPERTIES LABELS "no_tsan;extended")  # The simulator has one thread.
 find_package(tomlplusplus REQUIRED)
 add_library(godwit_simulation STATIC
-  audit.cc cluster.cc connection.cc disk_image.cc history.cc linearizability.cc link.cc
-  log_core/log_group.cc mover_run.cc network.cc old_core/old_group.cc older_versions.cc others.cc
-  primaries_run.cc primaries_scenario.cc region.cc scenario.cc sim_etcd.cc source_writer.cc takers.cc witness.cc)
-set_source_files_properties(log_core/log_group.cc mover_run.cc primaries_run.cc
-                            PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+  audit.cc cluster.cc connection.cc core.cc disk_image.cc history.cc linearizability.cc link.cc
+  mover_run.cc network.cc others.cc
+  region.cc scenario.cc sim_etcd.cc source_writer.cc takers.cc witness.cc)
+set_source_files_properties(core.cc mover_run.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_link_libraries(godwit_simulation PUBLIC
-  godwit_node godwit_log godwit_log_group godwit_log_nodes godwit_log_mesh godwit_sim_world godwit_store_layers godwit_store_memory
-  godwit_store_file godwit_store_coding godwit_gateway_client tomlplusplus::tomlplusplus)
+  godwit_node godwit_sim_world godwit_store_layers godwit_store_memory godwit_store_file
+  godwit_store_coding godwit_gateway_client tomlplusplus::tomlplusplus)
 target_include_directories(godwit_simulation PUBLIC ${CMAKE_SOURCE_DIR}/tests)
 godwit_use_precompiled(godwit_simulation)
 
 add_subdirectory(swarm)
 
-godwit_add_test(fencing_test SOURCES fencing_test.cc ownership_test.cc DEPS simulation)
+godwit_add_test(fencing_test SOURCES fencing_test.cc ownership_test.cc DEPS swarm_client)
 
-godwit_add_program(godwit_sim SOURCES main.cc DEPS simulation allocator)
+godwit_add_program(godwit_sim SOURCES main.cc primaries_run.cc primaries_scenario.cc
+                   DEPS simulation allocator)
 target_compile_definitions(godwit_sim
                            PRIVATE GODWIT_SCENARIOS="${CMAKE_CURRENT_SOURCE_DIR}/scenarios")
 godwit_add_test(simulation_test SOURCES linearizability_test.cc sim_test.cc DEPS simulation)

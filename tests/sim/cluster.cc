@@ -51,6 +51,8 @@ GroupConfig config_of(const Cluster::Options& cluster, const Cluster::Node& node
                       .detection = cluster.detection,
                       .late_write_window = cluster.timeouts.late_write_window}};
   config.configured_primary = first_primary(cluster, group);
+  config.conflict_resolution = cluster.conflict_resolution;
+  config.sheds_overload = cluster.is_daemon;
   const std::string port = group == Cluster::kHomeGroup ? ":" + std::to_string(kHomePort) : "";
   for (const std::string& name : stores) {
     const bool is_remote = cluster.nodes && host_of(cluster, name) != node.name;
@@ -136,7 +138,6 @@ class Cluster::Route {
     const Duration round_trip = cluster_.options_.round_trip + cluster_.options_.coordinator_delay;
     const Duration one_way = round_trip / 2 + up_to(cluster_.world_, 20ms);
     GODWIT_CO_CHECK(co_await context.sleep(one_way));
-    if (node_.is_claiming) co_return Result<void>();
     if (node_.reaches_etcd && !happens(cluster_.world_, cluster_.lost_)) co_return Result<void>();
     (void)co_await context.sleep(up_to(cluster_.world_, 1s));
     co_return fail(Code::unavailable, "no answer");
@@ -264,6 +265,9 @@ Cluster::Cluster(SimWorld& world, Options options)
     if (options_.clock_skew > 0s) nodes_.back().world->reboot();
     if (options_.directories) add_disk(world, nodes_.back());
   }
+  OwnerDirectory::View view;
+  for (const std::string& name : all) view.candidates[name] = {"another machine"};
+  owners_.publish(std::move(view));
   for (const std::string& name : all) {
     stores_[name] = open_store(name, kGroup, NodeWorld::User::observer);
     if (has_home) home_stores_[name] = open_store(name, kHomeGroup, NodeWorld::User::observer);
@@ -294,8 +298,7 @@ std::unique_ptr<Store> Cluster::open_store(const std::string& name, const std::s
     // A process uses the options of node::StoreOpener.
     const bool is_process = user == NodeWorld::User::process;
     StoreSpec spec{.scheme = "file", .prefix = *folder, .options = {{"escape_keys", "yes"}}};
-    const char* const copies = options_.log_core ? "no" : "yes";
-    if (is_process) spec.options.insert({{"missing", "empty"}, {"metadata_copies", copies}});
+    if (is_process) spec.options.insert({{"missing", "empty"}, {"metadata_copies", "no"}});
     const Node& node = node_of(name);
     return registry_.open(is_process ? *node.world : *node.observer, spec).value();
   }
@@ -383,10 +386,9 @@ std::unique_ptr<Store> Cluster::reach(const std::string& store, const std::strin
   };
   const auto lateness = [this]() -> std::optional<Duration> {
     if (!happens(world_, options_.late)) return std::nullopt;
-    return up_to(world_, options_.timeouts.late_write_window / (options_.log_core ? 1 : 2));
+    return up_to(world_, options_.timeouts.late_write_window);
   };
   Border border{.away = &away_[store],
-                .guards_all_calls = options_.log_core.has_value(),
                 .stalls = &stalled_[store],
                 .rejected_keys = &rejected_keys_[store],
                 .on_put = on_put,
@@ -404,7 +406,7 @@ std::unique_ptr<Store> Cluster::reach(const std::string& store, const std::strin
   const std::string& site = node_of(store).name;
   const bool is_local = site == host_of(options_, store) &&
                         !options_.read_replicas.contains(store) &&
-                        (options_.nodes || !options_.log_core);
+                        (options_.nodes || !options_.is_first_store_distant);
   if (!is_local && options_.link_rate > 0)
     reached =
         across_links(std::move(reached), network_.link(site, store), network_.link(store, site));
@@ -421,13 +423,6 @@ asio::awaitable<void> Cluster::start(Node& node) {
   node.ended = CancelSource();
   // A single daemon refuses to start without its primary, so the operator lists that store again.
   if (!options_.nodes && !node.last_primary.empty()) node.config.insert(node.last_primary);
-  if (options_.is_shared && options_.etcd && !options_.witness) {
-    // So does the owner of a shared replica.
-    for (const std::string& group : groups_) {
-      const GroupSnapshot recorded = (co_await etcd_.back()->read(context_, group)).value();
-      if (recorded.state.epoch > 0) node.config.insert(recorded.state.primary);
-    }
-  }
   network_.connect(node.name, handler_of(node));
   network_.listen(node.name, kHomePort, handler_of(node.home));
   network_.refuse(node.name, false);
@@ -439,7 +434,7 @@ asio::awaitable<void> Cluster::start(Node& node) {
 asio::awaitable<void> Cluster::start_group(Node& node, GroupRunner& runner) {
   const Context context(*node.world);
   const std::string& name = runner.group_name;
-  if (options_.topology == Topology::primary_replica && (options_.nodes || !options_.log_core))
+  if (options_.topology == Topology::primary_replica && options_.nodes)
     co_await open_coordinator(node, runner);
   runner.background = CancelSource();
   GroupSetup setup{.config = config_of(options_, node, name, members(node, name)),
@@ -449,9 +444,9 @@ asio::awaitable<void> Cluster::start_group(Node& node, GroupRunner& runner) {
                    .background = context.with_cancel(runner.background.token()),
                    .coordinator = runner.coordinator.get(),
                    .has_shared_coordinator = options_.nodes && options_.etcd,
-                   .is_shared = options_.is_shared,
                    .varies_read_preference = options_.s3.has_value(),
-                   .max_kept_bytes = options_.max_kept_bytes};
+                   .tuning = options_.tuning};
+  if (options_.is_shared) setup.hosting.owners = &owners_;
   setup.hosting.listen = [&runner](World& /*world*/, const http::ServerOptions& /*options*/,
                                    http::Handler handler) -> Result<std::unique_ptr<http::Server>> {
     return std::make_unique<PortServer>(runner.port, std::move(handler));
@@ -461,13 +456,9 @@ asio::awaitable<void> Cluster::start_group(Node& node, GroupRunner& runner) {
     away_[store] = false;
     setup.local_stores[store] = reach(store, name);
   }
-  node.is_claiming = options_.is_shared;
   const Duration timeout = std::exchange(node.first_open_timeout, {});
   const Context limited = timeout > Duration() ? context.with_timeout(timeout) : context;
-  auto opening = options_.log_core ? open_log_group(limited, std::move(setup), *options_.log_core)
-                                   : open_group(context, std::move(setup));
-  auto group = co_await std::move(opening);
-  node.is_claiming = false;
+  auto group = co_await open_group(limited, std::move(setup));
   if (!group && timeout > Duration()) co_return co_await start_group(node, runner);
   if (!group) throw std::runtime_error("a node cannot start: " + group.error().to_string());
   runner.group = *std::move(group);
@@ -478,7 +469,7 @@ asio::awaitable<void> Cluster::start_group(Node& node, GroupRunner& runner) {
 }
 
 asio::awaitable<void> Cluster::open_coordinator(Node& node, GroupRunner& runner) {
-  if (!options_.nodes || !options_.etcd) {
+  if (!options_.etcd) {
     const Context context(*node.world);
     auto local = co_await LocalCoordinator::open(context, data_dir_of(node, runner.group_name));
     runner.coordinator = std::move(local).value();
@@ -571,16 +562,7 @@ asio::awaitable<void> Cluster::kill(Node& node, Crash how) {
   node.reaches_etcd = false;
   network_.refuse(node.name, how == Crash::process);
   for (const auto& [name, store] : stores_) away_[name] = away_[name] || &node_of(name) == &node;
-  // On the shared disk, which cannot crash, `end` updates the rollback-detection file.
-  // Save and restore that file.
-  std::map<std::string, std::string> saved;
-  for (const std::string& group : groups_) {
-    const std::string path = data_dir_of(node, group) + "/markers-" + group;
-    if (const auto markers = read_file(world_.disk(), path, kMiB)) saved[path] = *markers;
-  }
   co_await end(node);
-  for (const auto& [path, markers] : saved)
-    (void)replace_file(world_.disk(), path, as_bytes(markers));
   if (node.disk) node.disk->restart();
   if (how == Crash::power && options_.clock_skew > 0s) node.world->reboot();
 }

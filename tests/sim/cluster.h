@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "coordination/local_coordinator.h"
+#include "coordination/owner_directory.h"
 #include "gateway/gateway.h"
 #include "sim/core.h"
 #include "sim/network.h"
@@ -58,11 +59,13 @@ class Cluster {
     bool etcd = true;        ///< the nodes coordinate through etcd
     bool witness = false;    ///< with `etcd`: a witness takes the place of etcd
     bool is_shared = false;  ///< each start of a node is a takeover by another machine
+    bool is_daemon = false;  ///< Otherwise, a write waits for its install, as in a library.
     Shard shard = {};
     Mode mode = Mode::semi_sync;
     OnInsufficientAcks on_insufficient_acks = OnInsufficientAcks::fail;
     FailoverConfig failover = {.cooldown = {}, .max_per_day = 1000};
     double late = 0;  ///< fraction of store writes that get no response but take effect later
+    std::optional<ConflictPolicy> conflict_resolution = {};
     Duration max_staleness{};
     Duration keep_versions{};
     Duration scrub_interval{};
@@ -77,16 +80,13 @@ class Cluster {
     };
     /// Between two nodes, and from a node to etcd. A single node is this far from "b" and "c".
     Duration round_trip{};
+    bool is_first_store_distant = false;  ///< a single node is that far from "a" too
     /// The bytes per second from a node to each other node and to each distant store. 0: no limit.
     Bytes link_rate = 0;
     Duration coordinator_delay{};  ///< added to each request to etcd or the witness
     Duration clock_skew{};  ///< maximum difference between two wall clocks; drawn at each start
-    /// Room for a few small bodies, so that some are spooled and some copies still download.
-    Bytes max_kept_bytes = 10 * kKiB;
     Timeouts timeouts = short_timeouts();
-    /// If present, the group runs on the log. The stores of a single node are `round_trip` away,
-    /// and a late write can take the whole `late_write_window`.
-    std::optional<LogTuning> log_core = {};
+    LogTuning tuning = {};
     /// If set, wraps each store as the nodes see it.
     std::function<std::unique_ptr<Store>(const std::string& name, std::unique_ptr<Store>)> wrap =
         {};
@@ -130,7 +130,6 @@ class Cluster {
     bool takes_clients = true;  ///< false: the operator sends the clients to other nodes
     bool reaches_etcd = true;
     Duration first_open_timeout{};  ///< if set, the next opening of a log is interrupted then
-    bool is_claiming = false;       ///< no message to etcd is lost, or another claim would follow
     std::size_t calls = 0;          ///< client calls in flight, awaited before the process ends
     CancelSource ended = {};        ///< cancels those calls
     GroupRunner home = {kHomeGroup};
@@ -224,6 +223,7 @@ class Cluster {
   Network network_;
   StoreRegistry registry_;
   TaskGroup landings_;
+  OwnerDirectory owners_;  ///< with `Options::is_shared`, each region has a node that may take over
   double lost_ = 0;
   std::vector<std::unique_ptr<LocalCoordinator>> etcd_;  ///< one per restart; the last is live
   std::vector<Node> nodes_;

@@ -2,40 +2,41 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "kv/database.h"
 #include "node/interface/open_group.h"
 
-// The simulation's door to a replication core. A simulated process opens its group here, and then
-// drives the group as a daemon does, through node::OpenGroup. `node::open_group` cannot take the
-// place of this header, because that function opens real stores and catalogs.
-//
-// old_core/ and log_core/ implement this header. No other part of the swarm may name a class of a
-// core.
+// A simulated process opens its group here, and then drives the group as a daemon does, through
+// node::OpenGroup. `node::open_group` cannot take the place of this header, because that function
+// opens real stores and catalogs.
 namespace godwit::sim {
 
-enum class Program : std::uint8_t { daemon, library };
+/// Small values let a short run with small bodies reach staging and checkpoints. The defaults are
+/// those of a daemon.
+struct LogTuning {
+  Bytes max_inline_size = 64 * kKiB;
+  std::optional<std::size_t> segments_per_checkpoint = {};
+  std::optional<Duration> pause_after_loss = {};  ///< replaces `FailoverConfig::write_pause`
+};
 
 /// Everything that a simulated process gives to a group. All references must outlive the group.
 struct GroupSetup {
   /// Lists all stores, without URLs. Only the stores of other nodes have a `node`.
   GroupConfig config;
   std::map<std::string, std::unique_ptr<Store>> local_stores = {};
-  Program program = Program::daemon;
   kv::Engine& engine;  ///< holds the catalogs
   http::Transport& to_nodes;
   LogSink& log;
   Context background;  ///< see `node::GroupResources`
   node::Hosting hosting = {};
-  Coordinator* coordinator = nullptr;  ///< null without a primary
+  Coordinator* coordinator = nullptr;  ///< only for a group with a primary and several nodes
   bool has_shared_coordinator = false;
-  /// Another machine may open the catalogs next. Without `hosting.owners`, one always does.
-  bool is_shared = false;
   /// Replaces `config.read_preference` by a random one, because S3 requests cannot carry their own.
   bool varies_read_preference = false;
-  Bytes max_kept_bytes = 32 * kMiB;  ///< memory for the bodies that await their copies
+  LogTuning tuning = {};
 };
 
 /// An open group, and the few things that the simulation needs although the interface lacks them.
@@ -49,25 +50,11 @@ class SimGroup : public node::OpenGroup {
   /// Takes the place of `Targets::add`, which would open a real store.
   [[nodiscard]] virtual Task<void> add_target(const Context& context, std::string name,
                                               std::unique_ptr<Store> store) = 0;
-  /// Returns the number of the last write of each local store, by an ID of that store's replica.
-  [[nodiscard]] virtual std::map<std::string, std::uint64_t> last_write_ids() const = 0;
 };
 
 /// Opens a group, and listens for its other nodes. Leaves nothing open on failure.
-/// Errors: those of `node::open_group`.
+/// Errors: those of `node::open_log_group`.
 [[nodiscard]] Task<std::unique_ptr<SimGroup>> open_group(const Context& context, GroupSetup setup);
-
-/// Small values let a short run with small bodies reach staging and checkpoints.
-struct LogTuning {
-  Bytes max_inline_size = 0;
-  std::size_t segments_per_checkpoint = 0;
-  Duration pause_after_loss{};
-};
-
-/// Like `open_group`, but for the log. REQUIRES: the group has a primary, and one node serves
-/// all stores or each node one.
-[[nodiscard]] Task<std::unique_ptr<SimGroup>> open_log_group(const Context& context,
-                                                             GroupSetup setup, LogTuning tuning);
 
 /// Returns the status of the target `store`, or null if `status` has no such target.
 [[nodiscard]] inline const TargetStatus* find_target(const GroupStatus& status,

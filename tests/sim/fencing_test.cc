@@ -3,41 +3,34 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <iostream>
 #include <tuple>
 
-#include "replica/state/archive.h"
-#include "sim/old_core/old_group.h"
+#include "http/envelope.h"
+#include "sim/cluster.h"
+#include "sim/swarm/story.h"
 #include "support/run_task.h"
 
 namespace godwit::sim {
 namespace {
 
 using namespace std::chrono_literals;
-using primary::WriteAttempt;
-
-/// A body of one byte, which arrives after a delay.
-class DelayedBody final : public Body {
- public:
-  DelayedBody(const Context& context, Duration delay) : context_(context), delay_(delay) {}
-  Task<std::size_t> read(MutableByteSpan into) override {
-    GODWIT_CO_CHECK(co_await context_.sleep(std::exchange(delay_, {})));
-    co_return co_await bytes_.read(into);
-  }
-
- private:
-  const Context& context_;
-  Duration delay_;
-  MemoryBody bytes_{"L"};
-};
 
 class FencingTest : public testing::Test {
  protected:
   explicit FencingTest(Cluster::Options options = {}, std::uint64_t seed = 1)
       : world_(seed), cluster_(world_, std::move(options)) {
+    cluster_.options().is_daemon = true;
+    cluster_.options().tuning.pause_after_loss = 0s;
+    cluster_.options().log = std::bind_front(&swarm::Story::log_of, &story_);
     run(cluster_.open());
     wait(3s);
   }
-  ~FencingTest() override { run(cluster_.close()); }
+  ~FencingTest() override {
+    if (HasFailure()) std::cout << "events:" << story_.text() << "\n";
+    run(background_.join());
+    run(cluster_.close());
+  }
 
   void run(asio::awaitable<void> work) { std::ignore = result_of(as_task(std::move(work))); }
   template <class T>
@@ -49,8 +42,15 @@ class FencingTest : public testing::Test {
     co_return Result<void>();
   }
   void wait(Duration duration) { ASSERT_TRUE(result_of(context_.sleep(duration))); }
-  primary::PrimaryReplica& node(const std::string& name) {
-    return primary_role(cluster_.node_of(name));
+  group::GroupInterface& node(const std::string& name) { return cluster_.node_of(name).replicas(); }
+  const GroupState& state_at(const std::string& name) { return *cluster_.node_of(name).state(); }
+  bool is_serving(const std::string& name) { return cluster_.node_of(name).group->is_serving(); }
+  Result<MoveReport> move_primary(const std::string& at, const MoveOptions& options) {
+    return result_of(cluster_.node_of(at).group->failover().move_primary(context_, options));
+  }
+  /// Makes `store` refuse every body of the key, if the bodies are staged.
+  void refuse_bodies(const std::string& store, Code code) {
+    cluster_.rejected(store) = {{key_, code}, {".godwit/bodies/", code}};
   }
   void restart(const std::string& name) {
     run(cluster_.kill(cluster_.node_of(name), Crash::process));
@@ -58,7 +58,7 @@ class FencingTest : public testing::Test {
   }
   void switch_over(const std::string& to) {
     const MoveOptions options{.to = to};
-    ASSERT_TRUE(result_of(node(cluster_.primary()).move_primary(context_, options)));
+    ASSERT_TRUE(move_primary(cluster_.primary(), options));
     wait(2s);
   }
 
@@ -66,7 +66,9 @@ class FencingTest : public testing::Test {
     MemoryBody body(text);
     const transfer::Incoming incoming{.body = &body, .size = text.size()};
     const Context limited = context_.with_timeout(1min);
-    co_return co_await node(at).put(limited, key_, incoming, options_);
+    Result<Receipt> written = co_await node(at).put(limited, key_, incoming, options_);
+    story_.add("a put at " + at + ": " + (written ? "ok" : written.error().to_string()));
+    co_return written;
   }
   Task<std::string> read(std::string at) {
     const ReadOptions options;
@@ -75,77 +77,110 @@ class FencingTest : public testing::Test {
   }
   std::string get(const std::string& at) { return result_of(read(at)).value_or("failed"); }
   bool has_review_items() {
-    return std::ranges::any_of(cluster_.stores(), [this](Store* store) {
-      return !result_of(replica::archived_names(context_, *store)).value().empty();
-    });
-  }
-
-  /// Returns the time on the clock of the node `name` after `delay`.
-  ClockReading clock_of(const std::string& name, Duration delay) {
-    ClockReading reading = node(name).receive({}).clock;
-    reading.time += delay;
-    return reading;
-  }
-  /// Delivers a write of epoch 1 to "a": a delete, or a put that streams its body for `upload`.
-  Task<WriteAttempt> deliver(ClockReading deadline, std::optional<Duration> upload = {}) {
-    DelayedBody bytes(context_, upload.value_or(0s));
-    transfer::PrefetchedBody body{.rest = {.body = &bytes, .size = 1, .s3_etag = true}};
-    group::ClientWrite write{.key = key_, .operation = replica::Delete(), .options = options_};
-    if (upload) write.operation = replica::Put{&body};
-    co_return co_await node("a").write_forwarded(context_, write, 1, deadline);
-  }
-  static bool is_rejected(const Result<WriteAttempt>& attempt) {
-    return !attempt->result && attempt->result.error().outcome() == godwit::Outcome::not_applied &&
-           attempt->should_retry;
+    const ReviewQuery everything;
+    node::Archive& archive = cluster_.node_of(cluster_.primary()).group->archive();
+    return !result_of(archive.review(context_, everything)).value().items.empty();
   }
 
   SimWorld world_;
   Context context_{world_};
+  swarm::Story story_{world_, swarm::Detail::everything};
   Cluster cluster_;
   TaskGroup background_{world_.executor()};
   const std::string key_ = "k";
   const WriteParams options_{};
 };
 
-TEST_F(FencingTest, a_write_that_arrives_after_its_deadline_is_rejected) {
-  const ClockReading deadline = clock_of("a", 3s);
-  wait(3s);
-  ASSERT_TRUE(result_of(put("b", "new")));
-  EXPECT_TRUE(is_rejected(result_of(deliver(deadline))));
-  EXPECT_EQ(get("b"), "new");
+/// Begins a response and never ends it, which breaks the connection.
+asio::awaitable<void> break_response(http::Exchange& link) {
+  EXPECT_TRUE(co_await link.begin({}, {}));
 }
 
-TEST_F(FencingTest, a_write_for_an_earlier_process_is_rejected) {
-  const ClockReading deadline = clock_of("a", 1h);
-  restart("a");
-  ASSERT_TRUE(result_of(put("b", "new")));
-  ASSERT_EQ(node("a").status().epoch, 1U);
-  EXPECT_TRUE(is_rejected(result_of(deliver(deadline))));
-  EXPECT_EQ(get("b"), "new");
-}
-
-TEST_F(FencingTest, a_write_of_an_earlier_epoch_is_neither_forwarded_again_nor_executed) {
-  for (const char* const primary : {"c", "a"}) {
-    switch_over(primary);
-    ASSERT_TRUE(result_of(put("b", "new")));
-    EXPECT_TRUE(is_rejected(result_of(deliver(clock_of("a", 1h)))));
+/// Holds back a delete that "b" forwards to "a", and delivers that delete later.
+class LateWriteTest : public FencingTest {
+ protected:
+  /// Returns while "b" still waits for the end of the delete's deadline.
+  void hold_back_delete() {
+    http::Handler& port = cluster_.node_of("a").port;
+    server_ = std::exchange(port, std::bind_front(&LateWriteTest::intercept, this));
+    background_.spawn(store_result(node("b").remove(context_, key_, options_), removed_));
+    while (body_.empty()) wait(1ms);
+    port = server_;
+  }
+  void deliver_delete() {
+    MemoryBody body(body_);
+    request_.endpoint.host = "a";
+    request_.body = &body;
+    request_.body_size = body_.size();
+    ASSERT_TRUE(result_of(cluster_.network().of("b").send(context_, request_)));
+  }
+  void expect_no_effect() {
+    ASSERT_TRUE(result_of(put("c", "new")));
+    deliver_delete();
     EXPECT_EQ(get("b"), "new");
+    run(background_.join());
+    EXPECT_FALSE(removed_);
+  }
+
+ private:
+  asio::awaitable<void> intercept(http::Exchange& call) {
+    if (!call.head().target.ends_with("/write")) co_return co_await server_(call);
+    request_.method = call.head().method;
+    request_.target = call.head().target;
+    request_.headers = call.head().headers;
+    body_ = (co_await call.read_body(kMiB)).value();
+    co_await break_response(call);
+  }
+
+  http::Handler server_;
+  http::Request request_;
+  std::string body_;
+  Result<Receipt> removed_;
+};
+
+// The control for the next three tests.
+TEST_F(LateWriteTest, a_write_that_arrives_before_its_deadline_takes_effect) {
+  ASSERT_TRUE(result_of(put("c", "old")));
+  hold_back_delete();
+  deliver_delete();
+  EXPECT_EQ(get("b"), "failed");
+  run(background_.join());
+}
+
+TEST_F(LateWriteTest, a_write_that_arrives_after_its_deadline_is_rejected) {
+  hold_back_delete();
+  run(background_.join());
+  expect_no_effect();
+}
+
+TEST_F(LateWriteTest, a_write_for_an_earlier_process_is_rejected) {
+  // Killing a simulated process takes long enough for a failover.
+  ASSERT_TRUE(result_of(cluster_.node_of("a").group->failover().pause_failover(context_)));
+  hold_back_delete();
+  restart("a");
+  wait(1s);
+  expect_no_effect();
+  EXPECT_EQ(node("a").status().epoch, 1U);
+}
+
+TEST_F(LateWriteTest, a_write_of_an_earlier_epoch_is_neither_forwarded_again_nor_executed) {
+  hold_back_delete();
+  for (const char* const primary : {"c", "a"}) {
+    const MoveOptions options{.to = primary};
+    ASSERT_TRUE(move_primary(cluster_.primary(), options));
+    expect_no_effect();
   }
 }
 
-TEST_F(FencingTest, the_deadline_limits_the_wait_for_the_key_but_not_the_upload) {
-  Result<WriteAttempt> upload;
-  Result<WriteAttempt> removal;
-  Result<Receipt> resent;
-  background_.spawn(store_result(deliver(clock_of("a", 3s), 4s), upload));
-  wait(100ms);
-  background_.spawn(store_result(deliver(clock_of("a", 3s)), removal));
-  background_.spawn(store_result(put("b", "resent"), resent));
-  run(background_.join());
-  EXPECT_TRUE(upload->result);
-  EXPECT_TRUE(is_rejected(removal));
-  EXPECT_TRUE(resent) << "the sender repeats a rejected write";
-  EXPECT_EQ(get("c"), "resent");
+class NarrowLinkTest : public FencingTest {
+ protected:
+  NarrowLinkTest() : FencingTest({.round_trip = 100ms, .link_rate = 256 * kKiB}) {}
+};
+
+TEST_F(NarrowLinkTest, the_deadline_does_not_limit_an_upload) {
+  const MonoTime sent = world_.mono_now();
+  EXPECT_TRUE(result_of(put("b", std::string(2 * kMiB, 'x'))));
+  EXPECT_GT(world_.mono_now() - sent, 6s) << "simulated time";
 }
 
 TEST_F(FencingTest, a_write_without_a_response_fails_only_after_its_deadline) {
@@ -155,11 +190,6 @@ TEST_F(FencingTest, a_write_without_a_response_fails_only_after_its_deadline) {
   ASSERT_FALSE(written);
   EXPECT_EQ(written.error().outcome(), godwit::Outcome::unknown);
   EXPECT_GE(world_.mono_now() - sent, 3s) << "simulated time";
-}
-
-/// Begins a response and never ends it, which breaks the connection.
-asio::awaitable<void> break_response(http::Exchange& link) {
-  EXPECT_TRUE(co_await link.begin({}, {}));
 }
 
 TEST_F(FencingTest, a_request_without_a_response_fails_only_after_its_permit_has_expired) {
@@ -179,14 +209,20 @@ TEST_F(FencingTest, a_request_without_a_response_fails_only_after_its_permit_has
 }
 
 TEST_F(FencingTest, a_target_acknowledges_no_earlier_epoch_even_after_a_restart_in_isolation) {
-  switch_over("c");
-  switch_over("a");
-  EXPECT_FALSE(node("b").role().check_writer(1)) << "\"a\" is the primary of epochs 1 and 3";
+  cluster_.network().cut("a", true);
+  cluster_.node_of("a").reaches_etcd = false;
+  wait(10s);
+  if (cluster_.primary() != "c") switch_over("c");
+  ASSERT_TRUE(result_of(put("c", "new")));
+  cluster_.network().cut("c", true);
   restart("b");
   cluster_.node_of("b").reaches_etcd = false;
-  cluster_.network().cut("b", true);
-  EXPECT_FALSE(node("b").role().check_writer(2));
-  EXPECT_TRUE(node("b").role().check_writer(3));
+  cluster_.network().cut("a", false);
+  EXPECT_FALSE(result_of(put("a", "deposed")));
+  cluster_.network().cut("c", false);
+  for (Cluster::Node& each : cluster_.nodes()) each.reaches_etcd = true;
+  wait(20s);
+  EXPECT_EQ(get("b"), "new");
 }
 
 TEST_F(FencingTest, a_primary_behind_a_rejecting_firewall_serves_no_stale_read) {
@@ -196,7 +232,7 @@ TEST_F(FencingTest, a_primary_behind_a_rejecting_firewall_serves_no_stale_read) 
   cluster_.node_of("a").reaches_etcd = false;
   wait(100ms);
   ASSERT_TRUE(result_of(put("b", "new")));
-  ASSERT_TRUE(node("a").receive({}).is_serving) << "the failover does not wait for the lease";
+  ASSERT_TRUE(is_serving("a")) << "the failover does not wait for the lease";
   EXPECT_EQ(get("a"), "failed");
 }
 
@@ -231,11 +267,11 @@ TEST_F(FencingTest, a_primary_that_reaches_only_etcd_steps_down) {
   ASSERT_TRUE(result_of(put("b", "old")));
   cluster_.network().cut("a", true);
   const MonoTime cut = world_.mono_now();
-  while (node("b").primary() == "a" && world_.mono_now() < cut + 1min) {
+  while (state_at("b").primary == "a" && world_.mono_now() < cut + 1min) {
     ASSERT_LE(cluster_.serving(), 1U);
     wait(10ms);
   }
-  EXPECT_FALSE(node("a").receive({}).is_serving);
+  EXPECT_FALSE(is_serving("a"));
   EXPECT_EQ(get("c"), "old");
   ASSERT_TRUE(result_of(put("b", "new")));
   EXPECT_LT(world_.mono_now() - cut, 8s) << "simulated time";
@@ -250,24 +286,26 @@ TEST_F(FencingTest, a_target_that_reaches_only_etcd_does_not_replace_the_primary
 }
 
 TEST_F(FencingTest, a_primary_that_can_commit_declines_a_successor) {
-  GroupState offer = node("a").receive({}).state;
-  offer.successor = "b";
-  ++offer.changes;
-  ASSERT_TRUE(node("a").role().learn(offer));
-  wait(5s);
+  // "b" reaches "c", and so offers to take over.
+  cluster_.network().block("a", "b", true);
+  cluster_.network().block("b", "a", true);
+  wait(30s);
   EXPECT_EQ(node("a").status().epoch, 1U);
-  EXPECT_EQ(node("a").receive({}).state.successor, "");
+  EXPECT_TRUE(result_of(put("c", "1")));
 }
 
 TEST_F(FencingTest, a_primary_whose_writes_hang_is_replaced_and_is_no_candidate) {
   cluster_.set_stalled("a", true);
   const MonoTime stalled = world_.mono_now();
+  // The hung store may still complete the first write, which therefore cannot be repeated.
+  const Result<Receipt> first = result_of(put("b", "1"));
+  EXPECT_TRUE(first || first.error().outcome() == godwit::Outcome::unknown);
   ASSERT_TRUE(result_of(put("b", "1")));
-  EXPECT_LT(world_.mono_now() - stalled, 8s) << "simulated time";
+  EXPECT_LT(world_.mono_now() - stalled, 10s) << "simulated time";
   EXPECT_NE(cluster_.primary(), "a");
   wait(5s);
   const MoveOptions back{.to = "a", .dry_run = true};
-  EXPECT_FALSE(result_of(node("b").move_primary(context_, back)));
+  EXPECT_FALSE(move_primary("b", back));
   cluster_.set_stalled("a", false);
   wait(10s);
   switch_over("a");
@@ -285,7 +323,7 @@ TEST_F(FencingTest, a_primary_whose_catalog_fails_is_replaced) {
 TEST_F(FencingTest, a_switchover_that_cannot_reach_etcd_leaves_the_primary_serving) {
   for (Cluster::Node& each : cluster_.nodes()) each.reaches_etcd = false;
   const MoveOptions options{.to = "b"};
-  ASSERT_FALSE(result_of(node("a").move_primary(context_, options)));
+  ASSERT_FALSE(move_primary("a", options));
   wait(10s);
   EXPECT_TRUE(result_of(put("b", "1")));
 }
@@ -335,16 +373,17 @@ TEST_F(UninterruptedTest, no_write_fails_while_etcd_is_away_or_emptied) {
 
 class ManualFailoverTest : public FencingTest {
  protected:
-  ManualFailoverTest() : FencingTest({.failover = {.automatic = false}}) {}
+  ManualFailoverTest()
+      : FencingTest({.failover = {.automatic = false}, .tuning = {.max_inline_size = 0}}) {}
 };
 
 TEST_F(ManualFailoverTest, a_new_primary_does_not_hide_a_commit_that_only_another_target_holds) {
-  cluster_.rejected("b")[key_] = Code::throttled;
+  refuse_bodies("b", Code::throttled);
   ASSERT_TRUE(result_of(put("a", "committed")));
   run(cluster_.kill(cluster_.node_of("a"), Crash::process));
   const MoveOptions options{.kind = MoveKind::failover, .to = "b"};
-  ASSERT_TRUE(result_of(node("b").move_primary(context_, options)));
-  ASSERT_FALSE(node("b").role().state().is_forced);
+  ASSERT_TRUE(move_primary("b", options));
+  ASSERT_FALSE(state_at("b").is_forced);
   const Result<std::string> early = result_of(read("b"));
   EXPECT_TRUE(early || early.error().code() != Code::not_found);
   cluster_.rejected("b").clear();
@@ -364,7 +403,7 @@ TEST_F(SyncFencingTest, a_dead_target_is_paused_and_resumed_through_any_node) {
   ASSERT_FALSE(result_of(put("b", "refused")));
   ASSERT_TRUE(node("a").status().refusal);
   EXPECT_EQ(node("a").status().refusal->store, dead);
-  ASSERT_TRUE(result_of(node("b").pause_target(context_, dead)));
+  ASSERT_TRUE(result_of(cluster_.node_of("b").group->targets().pause(context_, dead)));
   ASSERT_TRUE(result_of(put("b", "1")));
   EXPECT_EQ(get("b"), "1");
 
@@ -372,9 +411,8 @@ TEST_F(SyncFencingTest, a_dead_target_is_paused_and_resumed_through_any_node) {
   wait(10s);
   EXPECT_FALSE(node("a").status().refusal);
   const MoveOptions to_paused{.kind = MoveKind::failover, .to = dead};
-  EXPECT_EQ(result_of(node(dead).move_primary(context_, to_paused)).error().message(),
-            "'c' is paused");
-  ASSERT_TRUE(result_of(node("a").resume_target(context_, dead)));
+  EXPECT_FALSE(move_primary(dead, to_paused));
+  ASSERT_TRUE(result_of(cluster_.node_of("a").group->targets().resume(context_, dead)));
   wait(5s);
   const auto receipt = result_of(put("b", "2"));
   ASSERT_TRUE(receipt);
@@ -394,13 +432,13 @@ TEST_F(FencingWithoutEtcdTest, a_primary_that_was_replaced_while_it_was_down_doe
   run(cluster_.kill(cluster_.node_of("a"), Crash::process));
   wait(2s);
   const MoveOptions options{.kind = MoveKind::failover, .to = "b"};
-  ASSERT_TRUE(result_of(node("b").move_primary(context_, options)));
+  ASSERT_TRUE(move_primary("b", options));
   ASSERT_TRUE(result_of(put("b", "new")));
 
   run(cluster_.start(cluster_.node_of("a")));
-  ASSERT_EQ(node("a").primary(), "a");
+  ASSERT_EQ(state_at("a").primary, "a");
   for (int step = 0; step < 100; ++step) {
-    ASSERT_FALSE(node("a").receive({}).is_serving);
+    ASSERT_FALSE(is_serving("a"));
     wait(10ms);
   }
   EXPECT_EQ(get("a"), "new");
@@ -410,7 +448,7 @@ TEST_F(FencingWithoutEtcdTest, both_primaries_accept_writes_and_the_deposed_one_
   cluster_.network().cut("a", true);
   wait(5s);
   const MoveOptions options{.kind = MoveKind::failover, .to = "b"};
-  ASSERT_TRUE(result_of(node("b").move_primary(context_, options)));
+  ASSERT_TRUE(move_primary("b", options));
   ASSERT_TRUE(result_of(put("b", "new")));
   ASSERT_TRUE(result_of(put("a", "deposed")));
   cluster_.network().cut("a", false);
@@ -436,12 +474,12 @@ TEST_P(OneWayPartitionTest, a_primary_that_most_nodes_cannot_call_steps_down) {
   for (const char* const from : {"b", "c"}) cluster_.network().block(from, "a", true);
   const MonoTime blocked = world_.mono_now();
   ASSERT_TRUE(result_of(put("a", "acknowledged")));
-  while (node("b").primary() == "a" && world_.mono_now() < blocked + 30s) {
+  while (state_at("b").primary == "a" && world_.mono_now() < blocked + 30s) {
     ASSERT_LE(cluster_.serving(), 1U);
     wait(10ms);
   }
-  EXPECT_FALSE(node("a").receive({}).is_serving);
-  EXPECT_EQ(get("c"), GetParam() == Mode::async ? "old" : "acknowledged");
+  EXPECT_FALSE(is_serving("a"));
+  EXPECT_THAT(get("c"), testing::AnyOf("acknowledged", GetParam() == Mode::async ? "old" : ""));
   ASSERT_TRUE(result_of(put("b", "new")));
   EXPECT_LT(world_.mono_now() - blocked, 8s) << "simulated time";
   wait(1min);
@@ -478,16 +516,18 @@ class AsyncFirewallTest : public FirewallTest {
   AsyncFirewallTest() : FirewallTest({.mode = Mode::async}) {}
 };
 
-TEST_F(AsyncFirewallTest, the_last_writes_of_a_primary_that_has_stepped_down_are_set_aside) {
+TEST_F(AsyncFirewallTest,
+       the_last_writes_of_a_primary_that_has_stepped_down_are_kept_or_set_aside) {
   ASSERT_TRUE(result_of(put("a", "acknowledged")));
   wait(10s);
   ASSERT_NE(cluster_.primary(), "a");
+  const bool has_arrived = get("b") == "acknowledged";
   ASSERT_TRUE(result_of(put("b", "new")));
   wait(10s);
   block(false);
   wait(30s);
   EXPECT_EQ(get("a"), "new");
-  EXPECT_TRUE(has_review_items());
+  EXPECT_TRUE(has_arrived || has_review_items());
 }
 
 TEST_F(AsyncFirewallTest, a_primary_does_not_step_down_for_a_target_beyond_max_failover_lag) {
@@ -535,14 +575,14 @@ TEST_F(UncoordinatedFirewallTest, a_restarted_former_primary_serves_no_stale_rea
   run(cluster_.kill(cluster_.node_of("a"), Crash::process));
   wait(5s);
   const MoveOptions failover{.kind = MoveKind::failover, .to = "b"};
-  ASSERT_TRUE(result_of(node("b").move_primary(context_, failover)));
+  ASSERT_TRUE(move_primary("b", failover));
   ASSERT_TRUE(result_of(put("b", "new")));
   run(cluster_.start(cluster_.node_of("a")));
   for (int second = 0; second < 5; ++second) {
     EXPECT_NE(get("a"), "old");
     wait(1s);
   }
-  EXPECT_EQ(node("a").primary(), "b");
+  EXPECT_EQ(state_at("a").primary, "b");
 }
 
 /// "a" sends an operator's commands to "b".
@@ -586,7 +626,7 @@ TEST_F(CommandTest, a_slow_command_writes_only_while_its_sender_waits) {
 
 class RejectedKeyTest : public FencingTest {
  protected:
-  RejectedKeyTest() : FencingTest({.mode = Mode::async}) {}
+  RejectedKeyTest() : FencingTest({.mode = Mode::async, .tuning = {.max_inline_size = 0}}) {}
   Task<Receipt> put_other() {
     MemoryBody body("1");
     const transfer::Incoming incoming{.body = &body, .size = 1};
@@ -596,8 +636,7 @@ class RejectedKeyTest : public FencingTest {
 };
 
 TEST_F(RejectedKeyTest, a_key_that_the_other_nodes_have_rejected_does_not_prevent_a_failover) {
-  for (const char* const store : {"b", "c"})
-    cluster_.rejected(store)[key_] = Code::invalid_argument;
+  for (const char* const store : {"b", "c"}) refuse_bodies(store, Code::invalid_argument);
   ASSERT_TRUE(result_of(put("a", "1")));
   wait(70s);
   ASSERT_TRUE(result_of(put_other()));

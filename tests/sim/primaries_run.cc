@@ -1,108 +1,52 @@
 #include "sim/primaries_run.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <set>
 #include <utility>
 
-#include "base/checksum.h"
-#include "group/group.h"
-#include "peers/links.h"
-#include "replica/state/archive.h"
-#include "sim/network.h"
-#include "sim/older_versions.h"
+#include "sim/cluster.h"
 #include "sim/process.h"
 #include "sim/region.h"
 #include "sim/register.h"
-#include "sim/takers.h"
-#include "sim/witness.h"
 #include "store/memory/memory_store.h"
+#include "store/objects.h"
 #include "support/moved_store.h"
 #include "support/sim/chaos.h"
-#include "support/sim/sim_engine.h"
-#include "support/sim/sim_world.h"
+#include "support/store_calls.h"
 
 namespace godwit::sim {
 namespace {
 
-using catalog::Dot;
-using catalog::VersionVector;
+using namespace std::chrono_literals;
+using Node = Cluster::Node;
 
-constexpr Duration kWindow = std::chrono::minutes(1);
-/// Timeout of a client call.
-constexpr Duration kTimeout = std::chrono::seconds(90);
+constexpr Duration kWindow = 1min;  ///< for late writes
+constexpr Duration kCallTimeout = 90s;
 
-/// Part size, and the threshold for multipart uploads.
-constexpr Bytes kPart = 32;
-constexpr Bytes kLarge = 20 * kPart;
-/// Simulated transfer time of one part. Short enough that replicating all parts of a large object
-/// does not time out.
-constexpr Duration kWay = std::chrono::seconds(10);
-/// Time within which a small write must reach all regions in the absence of faults.
-constexpr Duration kSoon = std::chrono::seconds(30);
-
-/// A write, as observed at a store or by its client.
+/// A put or a delete, by a client or by another program.
 struct Write {
-  std::string key;
-  VersionVector context;  ///< version vector of the earlier writes that this write replaces
-  bool is_removal = false;
+  std::string body;  ///< "" for a delete; otherwise the size identifies a client's put
+  std::string region;
+  MonoTime begun{};
+  MonoTime ended = MonoTime::max();
   bool is_acknowledged = false;
-  std::string md5 = {};  ///< MD5 of the body; "" if unknown
+  std::string seen = {};  ///< the object that the region had shown just before, if it was asked
 };
 
-/// A machine and the successive processes that run on it.
-struct Node {
-  Node(std::string called, std::string at, SimWorld& world)
-      : name(std::move(called)),
-        directory(std::move(at)),
-        engine([&world] { return world.random(); }) {}
-
-  /// Returns the path of the file with which the node detects rolled-back stores and catalogs.
-  [[nodiscard]] std::string markers() const { return directory + "/markers-g"; }
-
-  std::string name;
-  std::string directory;
-  kv::SimEngine engine;
+/// The state of one node beside the cluster's.
+struct Machine {
   Process process = {};
-  std::unique_ptr<peers::Links> links = {};  ///< connections to the other nodes
-  std::unique_ptr<group::Group> group = {};
-  std::unique_ptr<peers::PeerServer> server = {};
+  std::uint64_t disk = 0;  ///< see test::MovedStore
   std::optional<kv::SimEngine> saved = {};
-  std::string saved_markers = {};
-};
-
-struct Region {
-  std::string name;
-  Node* node = nullptr;
-  std::unique_ptr<std::uint64_t> disk;  ///< ID of the disk that currently holds the store
-  std::unique_ptr<Store> store = {};    ///< outlives all processes
-  bool is_away = false;
-
-  [[nodiscard]] replica::Replica& replica() const {
-    const auto& members = node->group->replicas().members();
-    const auto found = std::ranges::find(members, name, [](auto* each) { return each->name(); });
-    return *(*found)->replica;
-  }
 };
 
 class PrimariesRun {
  public:
   PrimariesRun(const PrimariesScenario& scenario, std::uint64_t seed)
-      : scenario_(scenario),
-        world_(seed),
-        context_(world_),
-        network_(world_),
-        landings_(world_.executor()),
-        versions_(world_, scenario.keep_versions) {
-    registry_.add(memory_scheme());
-    for (std::uint64_t i = 0; i < scenario.regions; ++i) {
-      const std::string name = "r" + std::to_string(i);
-      if (nodes_.empty() || scenario.nodes) {
-        nodes_.push_back(std::make_unique<Node>(name, "/data-" + name, world_));
-      }
-      regions_.push_back(
-          {.name = name, .node = nodes_.back().get(), .disk = std::make_unique<std::uint64_t>()});
-      regions_.back().store = open_disk(regions_.back());
-    }
+      : scenario_(scenario), world_(seed) {
+    backups_.add(memory_scheme());
   }
   PrimariesRun(PrimariesRun&&) = delete;
 
@@ -114,664 +58,461 @@ class PrimariesRun {
   }
 
  private:
-  bool strikes(double share) {
-    return static_cast<double>(world_.random() >> 11U) * 0x1p-53 < share;
+  bool strikes(double share) { return happens(world_, share); }
+  std::string any_key() { return fmt::format("k{}", world_.random() % scenario_.keys); }
+  const std::vector<std::string>& regions() { return cluster_.options().stores; }
+  std::string any_region() { return regions()[world_.random() % regions().size()]; }
+  Machine& machine_of(const std::string& region) {
+    return machines_[cluster_.node_of(region).name];
   }
-  std::string any_key() { return "k" + std::to_string(world_.random() % scenario_.keys); }
+  group::GroupInterface& group_of(const std::string& region) {
+    return cluster_.node_of(region).replicas();
+  }
+  Context call_at(const std::string& region) {
+    return Context(*cluster_.node_of(region).world).with_timeout(kCallTimeout);
+  }
   void violate(const std::string& what) { outcome_.violations.push_back(what); }
+  asio::awaitable<void> sleep(Duration duration) { (co_await context_.sleep(duration)).value(); }
 
-  std::unique_ptr<Store> open_region(const std::string& name) {
-    return registry_.open(world_, {.scheme = "memory", .name = name}).value();
+  Cluster::Options options() {
+    Cluster::Options options{
+        .topology = scenario_.leaderless ? Topology::leaderless : Topology::multi_primary,
+        .nodes = scenario_.nodes,
+        .mode = Mode::async,
+        .conflict_resolution = scenario_.conflicts,
+        .keep_versions = scenario_.keep_versions};
+    options.stores.resize(scenario_.regions);
+    options.timeouts.late_write_window = kWindow;
+    // `check_retention` finds only the bodies that are objects of their own.
+    const bool inlines = scenario_.keep_versions == Duration() && strikes(0.5);
+    options.tuning = {.max_inline_size = inlines ? kKiB : 0, .segments_per_checkpoint = 8};
+    options.wrap = std::bind_front(&PrimariesRun::wrap, this);
+    return options;
   }
 
-  /// Opens a region's store. If machines move, ETags depend on the disk, as for files.
-  std::unique_ptr<Store> open_disk(const Region& region) {
-    auto store = open_region(region.name);
-    if (scenario_.moves == 0) return store;
-    return std::make_unique<test::MovedStore>(std::move(store), *region.disk);
-  }
-
-  /// Opens a region's store as a process sees it, with faults.
-  std::unique_ptr<Store> reach(Region& region) {
-    Border border{
-        .away = &region.is_away,
-        .on_call = [this, &region] { step(*region.node); },
-        .on_put = [this, &region](const std::string& key,
-                                  const Metadata& metadata) { note_put(region, key, metadata); },
-        .lateness = [this] { return lateness(); },
-        .land = [this](asio::awaitable<void> landing) { landings_.spawn(std::move(landing)); },
-        .way_of_part = kWay,
-        .region = region.store.get(),
-        .world = &world_};
-    // Border, the wrapper that records puts, sits below the fault injection (`with_chaos`), so a
-    // put is recorded even if an injected fault drops the response.
-    return with_chaos(with_border(open_disk(region), std::move(border)), &faults_);
-  }
-
-  std::optional<Duration> lateness() {
-    if (!strikes(late_)) return std::nullopt;
-    const auto most = static_cast<std::uint64_t>(scenario_.longest.count());
-    return Duration(world_.random() % most);
-  }
-
-  void note_put(const Region& region, const std::string& key, const Metadata& metadata) {
-    const auto stamp = replica::stamp_of(metadata, {.group = "g", .key = key});
-    if (!stamp) return;
-    writes_.try_emplace(stamp->dot, Write{.key = key, .context = stamp->context});
-    if (!is_noted(region, key, stamp->dot)) {
-      violate(key + ": a store was sent a write before the intent was durable in the catalog");
-    }
-  }
-
-  /// Returns true if the catalog's record of the pending write with ID `dot` survives a power loss.
-  static bool is_noted(const Region& region, const std::string& key, const Dot& dot) {
-    kv::SimEngine left = region.node->engine;
-    left.crash(Crash::power);
-    left.restart();
-    const auto database = left.open(region.node->directory + "/catalog-g-" + region.name, {});
-    const auto state = catalog::CatalogTables::load(**database, 0);
-    const auto intent = state->intents().find(key);
-    return intent != state->intents().end() && intent->second.stored_dot == dot;
+  /// Adds the crashes and the failing calls. If machines move, ETags depend on the disk.
+  std::unique_ptr<Store> wrap(const std::string& region, std::unique_ptr<Store> store) {
+    Machine& machine = machine_of(region);
+    const Border border{.away = &machine.process.dead,
+                        .on_call = [this, region] { step(cluster_.node_of(region)); },
+                        .lateness = [] { return std::nullopt; },
+                        .region = &cluster_.store(region)};
+    store = with_border(std::move(store), border);
+    if (scenario_.moves > 0)
+      store = std::make_unique<test::MovedStore>(std::move(store), machine.disk);
+    return with_chaos(std::move(store), &faults_);
   }
 
   /// Counts one step of the node's process, and crashes the process at its chosen step.
   void step(Node& node) {
-    if (!node.process.step()) return;
+    Process& process = machines_[node.name].process;
+    if (!process.step()) return;
     ++outcome_.crashes;
-    node.engine.crash(node.process.dies_by);
-    network_.cut(node.name, true);
-    for (Region& region : regions_) region.is_away = region.is_away || region.node == &node;
+    node.engine.crash(process.dies_by);
+    cluster_.network().cut(node.name, true);
   }
 
   asio::awaitable<void> play() {
-    for (std::uint64_t i = 0; i < scenario_.processes; ++i) co_await run_processes();
-    end_faults();
-    co_await open_all();
+    for (std::uint64_t left = scenario_.processes; left > 0; --left) co_await run_processes(left);
+    co_await start_all();
     co_await settle();
-    if (scenario_.large > 0) co_await overtake();
-    if (scenario_.others > 0) co_await read_everything();
-    for (auto& [key, calls] : registers_) co_await get(regions_[0], key, calls);
-    co_await check();
-    for (const auto& node : nodes_) co_await close(*node);
-    co_await landings_.join();
+    if (scenario_.others > 0 || was_emptied_) co_await scan();
+    for (const auto& [key, writes] : writes_) co_await check_key(key);
+    if (scenario_.keep_versions > Duration()) co_await check_retention();
+    if (scenario_.nodes && !scenario_.leaderless) co_await check_conflict();
+    co_await cluster_.close();
+  }
+
+  // Faults.
+
+  asio::awaitable<void> start_all() {
+    for (Node& node : cluster_.nodes()) {
+      machines_[node.name].process = {};
+      cluster_.network().cut(node.name, false);
+      co_await cluster_.start(node);
+    }
+  }
+
+  void begin_faults() {
+    faults_ = scenario_.calls_fail;
+    cluster_.options().late = scenario_.late;
+    cluster_.lose(scenario_.lost);
+    for (auto& [name, machine] : machines_) {
+      if (!strikes(scenario_.crashes)) continue;
+      machine.process = {.dies_at = 1 + (world_.random() % 400),
+                         .dies_by = strikes(0.5) ? Crash::power : Crash::process};
+    }
   }
 
   void end_faults() {
     faults_ = {};
-    late_ = 0;
-    network_.lose(0);
-    for (const auto& node : nodes_) node->process = {};
+    cluster_.options().late = 0;
+    cluster_.lose(0);
+    for (auto& [name, machine] : machines_) machine.process.dies_at = 0;
   }
 
-  /// Checks that a small write is replicated without waiting for a large object in flight.
-  asio::awaitable<void> overtake() {
-    const std::string small = "k0";
-    const std::string large = "k1";
-    co_await put(regions_[0], large, kLarge);
-    (void)co_await context_.sleep(std::chrono::seconds(1));
-    co_await put(regions_[0], small, 0);
-    (void)co_await context_.sleep(kSoon);
-    const std::string written = co_await digest_at(context_, *regions_[0].store, small);
-    for (const Region& region : regions_) {
-      const std::string there = co_await digest_at(context_, *region.store, small);
-      if (there != written) violate(small + ": a small write waits for a large object");
-    }
-    co_await settle();
-  }
-
-  /// Reads every key in every region, because a read makes godwit notice changes that bypassed it.
-  asio::awaitable<void> read_everything() {
-    for (const Region& region : regions_) {
-      for (std::uint64_t i = 0; i < scenario_.keys; ++i) {
-        const std::string key = "k" + std::to_string(i);
-        co_await read(region, key);
-      }
-    }
-    co_await settle();
-  }
-
-  asio::awaitable<void> run_processes() {
-    faults_ = scenario_.calls_fail;
-    late_ = scenario_.late;
-    network_.lose(scenario_.lost);
-    for (const auto& node : nodes_) {
-      node->process = {};
-      if (!strikes(scenario_.crashes)) continue;
-      node->process.dies_at = 1 + (world_.random() % 400);
-      node->process.dies_by = strikes(0.5) ? Crash::power : Crash::process;
-    }
-    if (strikes(scenario_.clocks)) {
-      const auto hour = std::chrono::duration_cast<Duration>(std::chrono::hours(1)).count();
-      world_.set_wall_clock(
-          Duration(static_cast<Duration::rep>(world_.random() % hour) - hour / 2));
-    }
-    co_await open_all();
+  /// Runs one process on each node. `left` includes these processes.
+  asio::awaitable<void> run_processes(std::uint64_t left) {
+    if (strikes(scenario_.clocks)) world_.set_wall_clock(up_to(world_, 1h) - 30min);
+    co_await start_all();
+    begin_faults();
     TaskGroup clients(world_.executor());
     for (std::uint64_t i = 0; i < scenario_.clients; ++i) clients.spawn(client());
     co_await clients.join();
+    end_faults();
+    const bool is_first = left == scenario_.processes;
     const bool all_live =
-        std::ranges::none_of(nodes_, [](auto& each) { return each->process.dead; });
+        std::ranges::none_of(machines_, [](auto& each) { return each.second.process.dead; });
     // Pick at random the process after which a store or catalog is lost. Include the last process,
     // after which no client write can hide a deleted object that wrongly reappears.
-    const std::uint64_t left = scenario_.processes + 1 - ++ended_;
-    const bool is_due = is_saved_ && !ruined_ && all_live && world_.random() % left == 0;
+    const bool is_due = !is_first && !has_lost_state_ && all_live && world_.random() % left == 0;
     const bool is_ruined = is_due && strikes(scenario_.ruins);
-    if (is_ruined) {
-      end_faults();
-      co_await settle();
+    if (is_ruined) co_await settle();
+    for (Node& node : cluster_.nodes()) {
+      Machine& machine = machines_[node.name];
+      auto ending =
+          machine.process.dead ? cluster_.kill(node, machine.process.dies_by) : cluster_.stop(node);
+      co_await std::move(ending);
+      if (strikes(scenario_.moves)) ++machine.disk;
     }
-    for (const auto& node : nodes_) co_await close(*node);
-    if (!is_saved_) co_await save();
-    if (is_ruined) co_await ruin();
-    for (const auto& node : nodes_) {
-      if (strikes(scenario_.moves)) move(*node);
-    }
-    const bool is_lost = !ruined_ && strikes(scenario_.new_disks);
-    if (is_lost) co_await lose_disk(regions_[world_.random() % regions_.size()]);
+    if (is_first) co_await save();
+    if (is_ruined) co_await ruin(any_region());
+    if (!has_lost_state_ && strikes(scenario_.new_disks)) co_await lose_disk(any_region());
   }
 
-  /// Simulates copying all of a machine's files to another disk.
-  void move(const Node& node) {
-    Disk& disk = world_.disk();
-    const std::string markers = read_file(disk, node.markers(), kMiB).value_or("");
-    (void)disk.remove_file(node.markers());
-    (void)disk.remove_directory(node.directory);
-    (void)disk.make_directory(node.directory, Access::owner_only);
-    if (!markers.empty()) (void)replace_file(disk, node.markers(), as_bytes(markers));
-    for (const Region& region : regions_) *region.disk += region.node == &node ? 1 : 0;
+  kv::SimEngine empty_catalogs() {
+    return kv::SimEngine([this] { return world_.random(); });
+  }
+  std::unique_ptr<Store> backup_of(const std::string& region) {
+    return backups_.open(world_, {.scheme = "memory", .name = region}).value();
   }
 
   /// Destroys a node's disk. Acknowledged writes survive, because they required several replicas.
-  asio::awaitable<void> lose_disk(const Region& region) {
-    ruined_ = true;
-    region.node->engine = kv::SimEngine([this] { return world_.random(); });
-    (void)world_.disk().remove_file(region.node->markers());
-    co_await remove_all(context_, *region.store);
+  asio::awaitable<void> lose_disk(std::string region) {
+    has_lost_state_ = true;
+    cluster_.node_of(region).engine = empty_catalogs();
+    co_await remove_all(context_, cluster_.store(region));
   }
 
   /// Saves a snapshot of the stores and catalogs, to which a later fault rolls back.
   asio::awaitable<void> save() {
-    is_saved_ = true;
-    for (const auto& node : nodes_) {
-      node->saved.emplace(node->engine);
-      node->saved_markers = read_file(world_.disk(), node->markers(), kMiB).value_or("");
-    }
-    for (const Region& region : regions_) {
-      const auto copy = open_region(region.name + ".old");
-      co_await copy_all(context_, *region.store, *copy, Copied::all);
+    for (const Node& node : cluster_.nodes()) machines_[node.name].saved.emplace(node.engine);
+    for (const std::string& region : regions()) {
+      const std::unique_ptr<Store> backup = backup_of(region);
+      co_await copy_all(context_, cluster_.store(region), *backup, Copied::all);
     }
   }
 
-  asio::awaitable<void> ruin() {
-    ruined_ = true;
-    const Region& region = regions_[world_.random() % regions_.size()];
-    const auto old = open_region(region.name + ".old");
-    Node& node = *region.node;
-    switch (world_.random() % (scenario_.nodes ? 6 : 5)) {
-      case 0: co_await remove_all(context_, *region.store); break;
-      case 1:  // restore the store; some backup tools drop metadata
-        co_await remove_all(context_, *region.store);
-        co_await copy_all(context_, *old, *region.store,
-                          strikes(0.5) ? Copied::all : Copied::bytes);
-        break;
-      case 2:
-        node.engine = kv::SimEngine([this] { return world_.random(); });
-        (void)world_.disk().remove_file(node.markers());
-        break;
-      case 5:  // restore the whole machine
-        co_await remove_all(context_, *region.store);
-        co_await copy_all(context_, *old, *region.store, Copied::all);
-        node.engine = *node.saved;
-        (void)replace_file(world_.disk(), node.markers(), as_bytes(node.saved_markers));
-        break;
-      case 3:  // roll back the catalogs, and delete the file that would reveal the rollback
-        node.engine = *node.saved;
-        (void)world_.disk().remove_file(node.markers());
-        break;
-      default:
-        node.engine = *node.saved;
-        (void)replace_file(world_.disk(), node.markers(), as_bytes(node.saved_markers));
-    }
+  asio::awaitable<void> ruin(std::string region) {
+    enum Kind : std::uint8_t { store_lost, store_old, catalogs_lost, catalogs_old, machine_old };
+    has_lost_state_ = true;
+    const std::uint64_t kind = world_.random() % (scenario_.nodes ? 5 : 4);
+    kv::SimEngine& catalogs = cluster_.node_of(region).engine;
+    // godwit takes an empty store for an unmounted disk, until the operator deletes the `data_dir`.
+    if (kind == catalogs_lost || kind == store_lost) catalogs = empty_catalogs();
+    if (kind == catalogs_old || kind == machine_old) catalogs = *machine_of(region).saved;
+    if (kind == catalogs_lost || kind == catalogs_old) co_return;
+    co_await remove_all(context_, cluster_.store(region));
+    if (kind == store_lost) co_return;
+    const bool drops_metadata = kind == store_old && strikes(0.5);  // as some backup tools do
+    const Copied copied = drops_metadata ? Copied::bytes : Copied::all;
+    const std::unique_ptr<Store> backup = backup_of(region);
+    co_await copy_all(context_, *backup, cluster_.store(region), copied);
   }
 
-  asio::awaitable<void> open_all() {
-    for (const auto& node : nodes_) co_await open(*node);
-  }
-
-  asio::awaitable<void> open(Node& node) {
-    node.engine.restart();
-    std::vector<group::ReplicaStore> stores;
-    std::vector<peers::RemoteOptions> remote;
-    for (Region& region : regions_) {
-      if (region.node == &node) {
-        region.is_away = false;
-        stores.push_back({region.name, region.name, reach(region)});
-      } else {
-        remote.push_back({.node = {.endpoint = {.host = region.node->name}},
-                          .group = "g",
-                          .name = region.name,
-                          .region = region.name});
-      }
-    }
-    peers::NodeInfo own{.store = node.name};
-    const peers::Transports ways{network_.of(node.name), network_.of(node.name)};
-    node.links = std::make_unique<peers::Links>(world_, ways, std::move(own), std::move(remote));
-    group::GroupOptions options{.group = "g",
-                                .region = node.name,
-                                .data_dir = node.directory,
-                                .policy = scenario_.conflicts,
-                                .late_write_window = kWindow,
-                                .part_size = kPart,
-                                .remote = node.links->peers()};
-    options.keep_versions = scenario_.keep_versions;
-    if (scenario_.leaderless) {
-      options.topology = Topology::leaderless;
-      options.mode = Mode::semi_sync;
-      options.min_sync_replicas = regions_.size() / 2;
-      options.read_quorum = regions_.size() / 2 + 1;
-    }
-    auto opened =
-        co_await group::Group::open(context_, node.engine, std::move(options), std::move(stores));
-    node.group = std::move(opened).value();
-    serve(node);
-  }
-
-  /// Starts the node's peer server, so that other nodes can fetch its changes.
-  void serve(Node& node) {
-    const peers::PeerServerOptions options{.known = node.links->known_nodes()};
-    node.server = std::make_unique<peers::PeerServer>(world_, options, peers::Served{*node.group});
-    network_.connect(node.name, [server = node.server.get()](http::Exchange& exchange) {
-      return server->answer(exchange);
-    });
-  }
-
-  asio::awaitable<void> close(Node& node) {
-    co_await network_.disconnect(node.name);
-    const auto markers = read_file(world_.disk(), node.markers(), kMiB);
-    (void)co_await node.group->close();
-    // Unlike a real crash, the shutdown updated the rollback-detection file, so restore the file.
-    if (node.process.dead && markers) {
-      (void)replace_file(world_.disk(), node.markers(), as_bytes(*markers));
-    }
-    co_await node.links->stop();
-    node.server.reset();
-    node.group.reset();
-    node.links.reset();
-  }
-
-  asio::awaitable<void> client() {
-    for (std::uint64_t i = 0; i < scenario_.calls; ++i) {
-      (void)co_await context_.sleep(Duration(world_.random() % 200'000'000));
-      Region& region = regions_[world_.random() % regions_.size()];
-      if (region.node->process.dead) continue;
-      const std::string key = any_key();
-      if (scenario_.leaderless) {
-        co_await call(region, key);
-      } else if (strikes(scenario_.reads)) {
-        co_await read(region, key);
-      } else if (strikes(scenario_.removals)) {
-        co_await remove(region, key);
-      } else {
-        co_await put(region, key, strikes(scenario_.large) ? kLarge : 0);
-      }
-      if (strikes(scenario_.others)) co_await interfere(*region.store, any_key());
-      if (strikes(scenario_.outages)) co_await take_away(region);
-      if (strikes(scenario_.emptied)) co_await empty(region);
-    }
-  }
-
-  /// Externally deletes all objects of a store one by one, starting with `.godwit/group`.
-  asio::awaitable<void> empty(const Region& region) {
+  /// Deletes all objects of a store one by one, starting with those below `.godwit/`.
+  asio::awaitable<void> empty(Store& store) {
     if (std::exchange(is_emptying_, true)) co_return;
-    ruined_ = true;
-    Store& store = *region.store;
-    const auto listing = store.list({});
-    const auto page = co_await listing->next(context_);
-    const Duration pause = strikes(0.5) ? Duration() : std::chrono::seconds(10);
-    for (const ListEntry& entry : *page) {
-      const auto there = co_await head_if_exists(context_, store, entry.key);
-      if (!there || !*there) continue;
-      co_await note_loss(store, **there);
-      const RemoveOptions as_seen{.if_match = (*there)->etag};
-      (void)co_await remove_one(context_, store, entry.key, as_seen);
-      (void)co_await context_.sleep(
-          Duration(world_.random() % static_cast<std::uint64_t>(pause.count() + 1)));
+    was_emptied_ = true;
+    const std::vector<ListEntry> entries = co_await list_all(context_, store);
+    const bool is_gradual = strikes(0.5);
+    for (const ListEntry& entry : entries) {
+      (co_await remove_one(context_, store, entry.key)).value();
+      if (is_gradual) co_await sleep(up_to(world_, Duration(2min) / std::ssize(entries)));
     }
     is_emptying_ = false;
   }
 
-  /// Records the externally deleted object `gone` as lost if no other store holds a copy.
-  asio::awaitable<void> note_loss(Store& emptied, const ObjectInfo& gone) {
-    for (const auto& [dot, write] : writes_) {
-      const std::string archived = replica::archive_key(dot, write.key);
-      // A delete has no object to lose, and still replaces the earlier versions.
-      if (write.is_removal || (gone.key != write.key && gone.key != archived)) continue;
-      bool is_left = false;
-      for (const Region& region : regions_) {
-        for (const std::string& place : {write.key, archived}) {
-          const bool is_gone = region.store.get() == &emptied && place == gone.key;
-          const bool is_there = co_await has(*region.store, place, {dot, write.key});
-          is_left = is_left || (is_there && !is_gone);
-        }
-      }
-      if (!is_left) lost_.insert(dot);
-    }
-  }
-
-  asio::awaitable<bool> has(Store& store, std::string place, std::pair<Dot, std::string> write) {
-    const auto there = co_await head_if_exists(context_, store, place);
-    if (!there || !*there) co_return false;
-    const auto stamp = replica::stamp_of((*there)->metadata, {"g", write.second});
-    co_return stamp && stamp->dot == write.first;
-  }
-
-  /// Makes one client call in a leaderless group.
-  asio::awaitable<void> call(const Region& region, const std::string& key) {
-    Register& calls = registers_[key];
-    if (strikes(scenario_.reads)) {
-      co_await get(region, key, calls);
-      co_return;
-    }
-    if (strikes(scenario_.conditions)) {
-      co_await exchange(region, key, calls);
-      co_return;
-    }
-    const bool is_removal = strikes(scenario_.removals);
-    const std::string body = is_removal ? "" : key + "-" + std::to_string(++last_);
-    const std::size_t write = calls.begin(body, world_.mono_now());
-    const Context patient = context_.with_timeout(kTimeout);
-    const WriteParams options{.region = region.name};
-    MemoryBody bytes(body);
-    const transfer::Incoming incoming{.body = &bytes, .size = body.size()};
-    Result<Receipt> written;
-    if (is_removal) {
-      written = co_await region.node->group->remove(patient, key, options);
+  /// Deletes or writes an object directly in a store. Some writes repeat an earlier body.
+  asio::awaitable<void> interfere(std::string region, std::string key) {
+    std::vector<Write>& writes = writes_[key];
+    std::string body = strikes(0.3) ? "" : next_body(key);
+    if (!writes.empty() && strikes(0.3)) body = writes[world_.random() % writes.size()].body;
+    writes.push_back({body, region, world_.mono_now()});
+    if (body.empty()) {
+      (co_await remove_one(context_, cluster_.store(region), key)).value();
     } else {
-      written = co_await region.node->group->put(patient, key, incoming, options);
+      (co_await test::put_object(context_, cluster_.store(region), key, body)).value();
     }
-    if (written) calls.end(write, world_.mono_now());
+  }
+
+  asio::awaitable<void> take_away(std::string region) {
+    const Process& process = machine_of(region).process;
+    if (process.dead || !away_.insert(region).second) co_return;
+    const bool is_node = scenario_.nodes && strikes(0.5);
+    const auto set_away = [&](bool is_away) {
+      is_node ? cluster_.network().cut(region, is_away) : cluster_.set_away(region, is_away);
+    };
+    set_away(true);
+    co_await sleep(up_to(world_, 30s));
+    away_.erase(region);
+    if (!process.dead) set_away(false);
+  }
+
+  // Clients.
+
+  asio::awaitable<void> client() {
+    for (std::uint64_t i = 0; i < scenario_.calls; ++i) {
+      co_await sleep(up_to(world_, 200ms));
+      const std::string region = any_region();
+      if (machine_of(region).process.dead) continue;
+      const std::string key = any_key();
+      if (strikes(scenario_.reads)) {
+        co_await read(region, key);
+      } else if (strikes(scenario_.conditions)) {
+        co_await exchange(region, key);
+      } else {
+        Write change{strikes(scenario_.removals) ? "" : next_body(key), region};
+        if (strikes(0.5) && !scenario_.leaderless) {
+          const std::optional<Seen> seen = co_await read(region, key);
+          if (seen) change.seen = seen->body;
+        }
+        co_await write(key, std::move(change), std::nullopt);
+      }
+      if (strikes(scenario_.others)) co_await interfere(region, any_key());
+      if (strikes(scenario_.outages)) co_await take_away(region);
+      if (strikes(scenario_.emptied)) co_await empty(cluster_.store(region));
+    }
+  }
+
+  /// A review item tells only the key and the size of its write, so each put has its own size.
+  std::string next_body(const std::string& key) {
+    ++bodies_;
+    return fmt::format("{:.<{}}", fmt::format("{}-{}", key, bodies_), 16 + bodies_);
+  }
+  static std::string name_of(const std::string& body) {
+    return body.empty() ? "nothing" : body.substr(0, body.find('.'));
+  }
+
+  /// Returns true if the write is acknowledged.
+  asio::awaitable<bool> write(std::string key, Write change, std::optional<Expected> expected) {
+    change.begun = world_.mono_now();
+    const std::size_t id = registers_[key].begin(change.body, change.begun);
+    const Context context = call_at(change.region);
+    WriteParams options;
+    options.expected = std::move(expected);
+    options.region = change.region;
+    MemoryBody bytes(change.body);
+    const transfer::Incoming incoming{.body = &bytes, .size = change.body.size()};
+    group::GroupInterface& group = group_of(change.region);
+    auto writing = change.body.empty() ? group.remove(context, key, options)
+                                       : group.put(context, key, incoming, options);
+    const Result<Receipt> written = co_await std::move(writing);
+    change.ended = world_.mono_now();
+    change.is_acknowledged = written.has_value();
+    if (written) registers_[key].end(id, change.ended);
     ++(written ? outcome_.copies : outcome_.failures);
+    writes_[key].push_back(std::move(change));
+    co_return written.has_value();
+  }
+
+  struct Seen {
+    std::string body;  ///< "" if there is no object
+    Expected state;
+  };
+
+  /// Reads from a quorum in a leaderless group, and otherwise from the region's store.
+  asio::awaitable<std::optional<Seen>> read(std::string region, std::string key) {
+    const MonoTime begun = world_.mono_now();
+    const Context context = call_at(region);
+    const ReadOptions options{.from = scenario_.leaderless ? "" : region, .region = region};
+    const auto got = co_await group_of(region).get(context, key, options);
+    Result<std::string> body;
+    if (got) body = co_await read_all(*got->object.body, kMiB);
+    if (!body || (!got && got.error().code() != Code::not_found)) {
+      ++outcome_.failures;
+      co_return std::nullopt;
+    }
+    if (scenario_.leaderless && !registers_[key].may_show(*body, begun))
+      violate(fmt::format("{}: a read returned a replaced version: {}", key, name_of(*body)));
+    Seen seen{*std::move(body), Expected()};
+    if (got) seen.state.version = got->version;
+    co_return seen;
   }
 
   /// Reads a key, then writes it on condition that the key is unchanged.
-  asio::awaitable<void> exchange(const Region& region, const std::string& key, Register& calls) {
-    const Context patient = context_.with_timeout(kTimeout);
-    const ReadOptions reading{.region = region.name};
-    auto seen = co_await region.node->group->get(patient, key, reading);
-    if (!seen && seen.error().code() != Code::not_found) co_return;
-    WriteParams options{.expected = Expected{}, .region = region.name};
-    std::string old;
-    if (seen) {
-      options.expected->version = seen->version;
-      auto read = co_await godwit::read_all(*seen->object.body, kMiB);
-      if (!read) co_return;
-      old = *std::move(read);
-    }
-    const std::string body = key + "-" + std::to_string(++last_);
+  asio::awaitable<void> exchange(std::string region, std::string key) {
+    const std::optional<Seen> seen = co_await read(region, key);
+    if (!seen) co_return;
     const MonoTime begun = world_.mono_now();
-    const std::size_t write = calls.begin(body, begun);
-    MemoryBody bytes(body);
-    const transfer::Incoming incoming{.body = &bytes, .size = body.size()};
-    const auto written = co_await region.node->group->put(patient, key, incoming, options);
-    ++(written ? outcome_.copies : outcome_.failures);
-    if (!written) co_return;
-    calls.end(write, world_.mono_now());
-    if (!calls.may_show(old, begun))
+    const Write change{next_body(key), region};
+    if (!co_await write(key, change, seen->state)) co_return;
+    if (!registers_[key].may_show(seen->body, begun))
       violate(key + ": a conditional write succeeded although its condition was false");
-    const bool is_first = old.empty() || exchanged_.insert(old).second;
+    const bool is_first = seen->body.empty() || exchanged_.insert(seen->body).second;
     if (!is_first) violate(key + ": two conditional writes both replaced the same version");
   }
 
-  asio::awaitable<void> get(const Region& region, const std::string& key, const Register& calls) {
-    const MonoTime begun = world_.mono_now();
-    const Context patient = context_.with_timeout(kTimeout);
-    const ReadOptions options{.region = region.name};
-    auto got = co_await region.node->group->get(patient, key, options);
-    if (!got && got.error().code() != Code::not_found) {
-      ++outcome_.failures;
-      co_return;
-    }
-    std::string body;
-    if (got) {
-      auto read = co_await godwit::read_all(*got->object.body, kMiB);
-      body = std::move(read).value_or("?");
-    }
-    if (!calls.may_show(body, begun))
-      violate(key + ": a read returned a replaced version: " + body);
-  }
+  // Oracles.
 
-  /// Changes an object directly in the store, bypassing the replica.
-  asio::awaitable<void> interfere(Store& store, const std::string& key) {
-    // This store may hold the only copy of the overwritten version, so permit that version's loss.
-    const auto there = co_await head_if_exists(context_, store, key);
-    const auto stamp =
-        there && *there ? replica::stamp_of((*there)->metadata, {"g", key}) : std::nullopt;
-    if (stamp) overwritten_.insert(stamp->dot);
-    const auto earlier = earlier_.find({&store, key});
-    if (earlier != earlier_.end() && strikes(0.3)) {
-      co_await put_back(store, earlier->second);
-      co_return;
-    }
-    if (stamp) co_await remember(store, key);
-    if (strikes(0.3)) {
-      (void)co_await remove_one(context_, store, key);
-      co_return;
-    }
-    const std::string text = "others-" + std::to_string(++last_);
-    MemoryBody body(text);
-    const Upload upload{.body = &body, .size = text.size()};
-    const PutOptions options;
-    (void)co_await store.put(context_, key, upload, options);
-  }
-
-  /// Saves the current object, to be written back later as a stale version.
-  asio::awaitable<void> remember(Store& store, std::string key) {
-    const GetOptions whole;
-    auto got = co_await store.get(context_, key, whole);
-    if (got) earlier_.try_emplace({&store, key}, *std::move(got));
-  }
-
-  asio::awaitable<void> put_back(Store& store, GetResult& old) {
-    (void)old.body->rewind();
-    const Upload upload{.body = old.body.get(), .size = old.info.size};
-    const PutOptions options{.metadata = old.info.metadata};
-    (void)co_await store.put(context_, old.info.key, upload, options);
-  }
-
-  asio::awaitable<void> take_away(Region& region) {
-    const Node& node = *region.node;
-    if (node.process.dead || region.is_away) co_return;
-    const bool is_node = scenario_.nodes && strikes(0.5);
-    is_node ? network_.cut(node.name, true) : void(region.is_away = true);
-    (void)co_await context_.sleep(Duration(world_.random() % 30'000'000'000));
-    if (node.process.dead) co_return;
-    is_node ? network_.cut(node.name, false) : void(region.is_away = false);
-  }
-
-  asio::awaitable<void> put(const Region& region, const std::string& key, Bytes more) {
-    const std::string text = key + "-" + std::to_string(++last_) + std::string(more, '.');
-    MemoryBody body(text);
-    const transfer::Incoming incoming{.body = &body, .size = text.size()};
-    auto begun = co_await transfer::prefetch_body(incoming);
-    const WriteParams options;
-    const replica::ClientWrite request{key, replica::Put{&*begun}, options};
-    const replica::Replication alone;
-    const Context patient = context_.with_timeout(kTimeout);
-    const MonoTime asked = world_.mono_now();
-    auto written = co_await region.replica().apply(patient, request, alone);
-    if (written && !region.node->process.dead) versions_.note(key, text, asked);
-    note(key, written, to_hex(md5(as_bytes(text))));
-  }
-
-  asio::awaitable<void> remove(const Region& region, const std::string& key) {
-    const Context patient = context_.with_timeout(kTimeout);
-    const WriteParams options;
-    const replica::ClientWrite request{key, replica::Delete(), options};
-    const replica::Replication alone;
-    auto written = co_await region.replica().apply(patient, request, alone);
-    note(key, written, "");
-    const bool may_be = !written && written.error().outcome() == godwit::Outcome::unknown;
-    if (!may_be) co_return;
-    // The delete's outcome is unknown. Record which versions it removes if it takes effect.
-    const auto record =
-        co_await region.replica().record_of(context_, key, replica::Pending::left_out);
-    if (record) doubted_.emplace(key, record->context);
-    // If the process has crashed since, its catalog is unreadable, but the delete is still pending.
-    const auto& pending = region.replica().status().pending;
-    if (!record && pending.contains(key)) doubted_.emplace(key, pending.at(key).change.context);
-  }
-
-  /// Records the result of a write. `md5_hex` is the body's digest, or "" for a delete.
-  void note(const std::string& key, const Result<replica::Written>& written,
-            const std::string& md5_hex) {
-    if (!written) {
-      ++outcome_.failures;
-      return;
-    }
-    ++outcome_.copies;
-    writes_[written->stamp.dot] = {key, written->stamp.context, md5_hex.empty(), true, md5_hex};
-  }
-
-  /// Checks only that a read works. The result may legitimately be stale.
-  asio::awaitable<void> read(const Region& region, const std::string& key) {
-    const ReadOptions options{.from = region.name};
-    const Context patient = context_.with_timeout(kTimeout);
-    const auto head = co_await region.node->group->head(patient, key, options);
-    if (!head && head.error().code() != Code::not_found) ++outcome_.failures;
-  }
-
-  /// Waits until all replicas report that they have caught up.
+  /// Waits until the late writes have arrived, and all replicas report that they have caught up.
   asio::awaitable<void> settle() {
-    const MonoTime begun = world_.mono_now();
-    // Each large version that lost a conflict takes two minutes to transfer.
-    const Duration most = scenario_.large > 0 ? 60 * kWindow : 10 * kWindow;
-    while (world_.mono_now() < begun + most) {
-      (void)co_await context_.sleep(std::chrono::seconds(1));
-      const bool is_over = world_.mono_now() > begun + scenario_.longest + kWindow;
-      const bool has_all = std::ranges::all_of(nodes_, [](const auto& node) {
-        const GroupStatus status = node->group->status();
-        return std::ranges::all_of(status.targets, &TargetStatus::caught_up) &&
-               status.in_doubt == 0;
-      });
-      if (is_over && has_all) co_return;
-    }
-    violate("the replicas never agree");
+    co_await sleep(2 * kWindow + 30s);
+    // A store merges no write from the future, and the clock may have gone back by an hour.
+    const MonoTime limit = world_.mono_now() + 10min + (scenario_.clocks > 0 ? 1h : 0h);
+    while (!backlog().empty() && world_.mono_now() < limit) co_await sleep(1s);
+    if (!backlog().empty()) violate("the replicas never agree:" + backlog());
   }
 
-  asio::awaitable<void> check() {
-    for (std::uint64_t i = 0; i < scenario_.keys; ++i) {
-      const std::string key = "k" + std::to_string(i);
-      co_await check_key(key);
-    }
-    std::vector<Store*> stores;
-    for (const Region& region : regions_) stores.push_back(region.store.get());
-    const auto lost = co_await versions_.check_kept(stores);
-    for (const std::string& what : lost) violate(what);
-    const auto left = co_await versions_.check_expiry(stores);
-    for (const std::string& what : left) violate(what);
-  }
-
-  asio::awaitable<void> check_key(const std::string& key) {
-    std::optional<catalog::Record> first;
-    std::string shown;
-    for (const Region& region : regions_) {
-      const auto record =
-          co_await region.replica().record_of(context_, key, replica::Pending::left_out);
-      // Read the store directly, because a read through the replica would repair any mismatch.
-      const std::string there = co_await digest_at(context_, region.replica().store(), key);
-      if (!first) {
-        first = *record;
-        shown = there;
-      }
-      if (record->versions != first->versions)
-        violate(key + ": the replicas record different versions");
-      if (there != shown) violate(key + ": the stores hold different objects");
-    }
-    // Writes that bypassed godwit get a write ID only when detected, so collect those IDs now.
-    for (const catalog::Version& each : first->versions) {
-      if (scenario_.others > 0) writes_.try_emplace(each.dot, Write{.key = key});
-    }
-    std::set<Dot> kept;
-    for (const auto& [dot, write] : writes_) {
-      if (write.key != key) continue;
-      if (co_await is_archived(dot, write)) kept.insert(dot);
-    }
-    check_versions(key, *first, kept);
-  }
-
-  [[nodiscard]] bool holds(const catalog::Record& record, const Dot& dot) const {
-    return std::ranges::find(record.versions, dot, &catalog::Version::dot) != record.versions.end();
-  }
-
-  void check_versions(const std::string& key, const catalog::Record& record,
-                      const std::set<Dot>& kept) {
-    const catalog::Version* shown = chosen(scenario_.conflicts, record.versions);
-    for (const catalog::Version& each : record.versions) {
-      if (!writes_.contains(each.dot)) violate(key + ": the stored version was never written");
-      // The only copy of a losing version may have been in a store that was emptied.
-      const bool is_safe = &each == shown || kept.contains(each.dot) || ruined_;
-      if (!is_safe) violate(key + ": the losing version of a conflict is not in the archive");
-    }
-    for (const auto& [dot, write] : writes_) {
-      if (write.key != key) continue;
-      const auto replaces = [&](const auto& other) {
-        // A write that was lost with its store does not count as replacing the earlier version.
-        const bool is_lost = lost_.contains(other.first) && !holds(record, other.first);
-        return other.second.key == key && other.first != dot && other.second.context.covers(dot) &&
-               !is_lost;
-      };
-      const auto may_be_removed = [&](const auto& removal) {
-        return removal.first == key && removal.second.covers(dot);
-      };
-      const auto replaces_for_sure = [&](const auto& other) {
-        return other.second.is_acknowledged && replaces(other);
-      };
-      if (holds(record, dot)) {
-        if (std::ranges::any_of(writes_, replaces_for_sure)) {
-          violate(key + ": a replaced version has reappeared");
-        }
-      } else if (write.is_acknowledged && !write.is_removal && !kept.contains(dot) &&
-                 std::ranges::none_of(doubted_, may_be_removed) && !overwritten_.contains(dot) &&
-                 !lost_.contains(dot) && std::ranges::none_of(writes_, replaces)) {
-        violate(key + ": an acknowledged write is lost");
+  /// Describes the work that the nodes report, or returns "".
+  std::string backlog() {
+    std::string text;
+    for (const Node& node : cluster_.nodes()) {
+      const GroupStatus status = node.replicas().status();
+      if (status.in_doubt > 0) text += fmt::format(" {} has writes in doubt.", node.name);
+      for (const TargetStatus& store : status.targets) {
+        // A version whose only copy another program has destroyed remains a hole. `agreed_body`
+        // checks that no store lacks a current object that another store has.
+        const bool may_have_holes = was_emptied_ || scenario_.others > 0;
+        const bool lacks_only_lost = may_have_holes && store.holes > 0 && store.tasks == 0;
+        if (store.caught_up || lacks_only_lost) continue;
+        text += fmt::format(" {} has {} tasks and {} dead letters ({}).", store.name, store.tasks,
+                            store.dead_letters, store.last_error);
       }
     }
+    return text;
   }
 
-  asio::awaitable<bool> is_archived(const Dot& dot, const Write& write) {
-    const std::string kept = replica::archive_key(dot, write.key);
-    for (const Region& region : regions_) {
-      const auto there = co_await region.store->head(context_, kept);
-      if (!there) continue;
-      const std::string md5_there = co_await digest_at(context_, *region.store, kept);
-      if (write.md5.empty() || md5_there == write.md5) co_return true;
+  /// Makes godwit notice the changes that have bypassed it.
+  asio::awaitable<void> scan() {
+    for (Node& node : cluster_.nodes()) {
+      const Context context = call_at(node.name);
+      co_await node.group->upkeep().scan(context);
     }
-    co_return false;
+    co_await settle();
+  }
+
+  /// Returns the sizes of the versions of `key` that await review at any node.
+  asio::awaitable<std::set<Bytes>> sizes_in_review(std::string key) {
+    const ReviewQuery query{.prefix = key};
+    std::set<Bytes> sizes;
+    for (Node& node : cluster_.nodes()) {
+      const Context context = call_at(node.name);
+      const ReviewPage page = (co_await node.group->archive().review(context, query)).value();
+      for (const ReviewItem& item : page.items) sizes.insert(item.size);
+    }
+    co_return sizes;
+  }
+
+  /// Checks oracle 1, and returns the body of `key`.
+  asio::awaitable<std::string> agreed_body(std::string key) {
+    // Read the stores first, because a read through godwit could repair a mismatch.
+    std::set<std::string> bodies;
+    for (const std::string& region : regions()) {
+      const auto stored = co_await test::read_object(context_, cluster_.store(region), key);
+      bodies.insert(stored.value_or(""));
+    }
+    if (bodies.size() > 1) {
+      violate(fmt::format("{}: the stores hold different objects: {} and {}", key,
+                          name_of(*bodies.begin()), name_of(*bodies.rbegin())));
+    }
+    const bool may_be_lost = was_emptied_ && bodies.rbegin()->empty();
+    for (const std::string& region : regions()) {
+      const std::optional<Seen> seen = co_await read(region, key);
+      if (seen ? !bodies.contains(seen->body) : !may_be_lost)
+        violate(fmt::format("{}: a read at {} does not return the stores' object", key, region));
+    }
+    co_return *bodies.begin();
+  }
+
+  asio::awaitable<void> check_key(std::string key) {
+    const std::string body = co_await agreed_body(key);
+    const std::set<Bytes> in_review = co_await sizes_in_review(key);
+    const std::vector<Write>& writes = writes_.at(key);
+    if (!body.empty() && !std::ranges::contains(writes, body, &Write::body))
+      co_return violate(key + ": the stored version was never written");
+    if (was_emptied_) co_return;
+    const auto may_remain = [&](const Write& put) {
+      const auto replaces = [&](const Write& other) {
+        const bool follows = put.is_acknowledged && other.region == put.region;
+        return other.is_acknowledged && other.begun > put.ended && (follows || other.seen == body);
+      };
+      return put.body == body && std::ranges::none_of(writes, replaces);
+    };
+    if (!body.empty() && std::ranges::none_of(writes, may_remain))
+      violate(fmt::format("{}: a replaced version has reappeared: {}", key, name_of(body)));
+    for (const Write& put : writes) {
+      const auto may_replace = [&](const Write& other) {
+        return &other != &put && other.ended >= put.begun;
+      };
+      if (put.is_acknowledged && !put.body.empty() && put.body != body &&
+          !in_review.contains(put.body.size()) && std::ranges::none_of(writes, may_replace))
+        violate(fmt::format("{}: an acknowledged write is lost: {}", key, name_of(put.body)));
+    }
+  }
+
+  asio::awaitable<void> check_conflict() {
+    const std::string key = "conflict";
+    const Write first{next_body(key), regions().front()};
+    const Write last{next_body(key), regions().back()};
+    cluster_.network().cut(first.region, true);
+    for (const Write& each : {first, last}) {
+      co_await sleep(1s);
+      if (!co_await write(key, each, std::nullopt)) violate("an isolated node refuses a write");
+    }
+    cluster_.network().cut(first.region, false);
+    co_await settle();
+    const bool first_wins = scenario_.conflicts == ConflictPolicy::first_write_wins;
+    const std::string body = co_await agreed_body(key);
+    if (body != (first_wins ? first : last).body) violate("the wrong version wins a conflict");
+    const std::set<Bytes> in_review = co_await sizes_in_review(key);
+    if (!in_review.contains((first_wins ? last : first).body.size()))
+      violate("the losing version of a conflict does not await review");
+  }
+
+  asio::awaitable<void> check_retention() {
+    std::set<std::string> kept;
+    for (Store* const store : cluster_.stores()) {
+      const std::vector<ListEntry> entries = co_await list_all(context_, *store);
+      for (const ListEntry& entry : entries)
+        kept.insert((co_await test::read_object(context_, *store, entry.key)).value_or(""));
+    }
+    const Duration keep = scenario_.keep_versions;
+    std::size_t checked = 0;
+    for (const auto& [key, writes] : writes_) {
+      for (const Write& put : writes) {
+        if (!put.is_acknowledged || put.body.empty() || put.begun + keep <= world_.mono_now())
+          continue;
+        ++checked;
+        if (!kept.contains(put.body)) violate(name_of(put.body) + " is in no store");
+      }
+    }
+    if (checked == 0) violate("keep_versions is too short to check anything");
+    co_await sleep(keep + keep / 10 + 30s);
+    for (const Node& node : cluster_.nodes()) {
+      const Context context = call_at(node.name);
+      for (const auto& [key, writes] : writes_) {
+        const auto versions = co_await node.replicas().local_view().versions_of(context, key);
+        if (versions.value().size() > 1) violate(key + ": a version outlasts keep_versions");
+      }
+    }
   }
 
   const PrimariesScenario& scenario_;
   SimWorld world_;
-  Context context_;
-  Network network_;
-  TaskGroup landings_;
-  OlderVersions versions_;
-  std::vector<std::unique_ptr<Node>> nodes_;
-  std::uint64_t ended_ = 0;  ///< number of finished processes
-  bool is_saved_ = false;
-  bool ruined_ = false;
-  bool is_emptying_ = false;
-  StoreRegistry registry_;
-  std::vector<Region> regions_;
+  const Context context_{world_};
   Faults faults_;
-  double late_ = 0;
-  std::uint64_t last_ = 0;
-  std::map<Dot, Write> writes_;
-  std::multimap<std::string, VersionVector> doubted_;  ///< versions removable by in-doubt deletes
-  std::set<Dot> overwritten_;                          ///< versions overwritten externally
-  std::set<Dot> lost_;                         ///< versions lost with the only store that held them
-  std::map<std::string, Register> registers_;  ///< by key
-  std::set<std::string> exchanged_;            ///< bodies replaced by a conditional write
-  std::map<std::pair<Store*, std::string>, GetResult> earlier_;
+  std::map<std::string, Machine> machines_;  ///< by node
+  Cluster cluster_{world_, options()};
+  StoreRegistry backups_;
+  std::set<std::string> away_;   ///< the regions in an outage
+  bool has_lost_state_ = false;  ///< between two processes
+  bool is_emptying_ = false;
+  bool was_emptied_ = false;
+  std::size_t bodies_ = 0;
+  std::map<std::string, std::vector<Write>> writes_;  ///< by key
+  std::map<std::string, Register> registers_;         ///< by key
+  std::set<std::string> exchanged_;                   ///< bodies replaced by a conditional write
   Outcome outcome_;
 };
 

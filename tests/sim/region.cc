@@ -70,7 +70,6 @@ class Guarded final : public ForwardingStore {
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
     GODWIT_CO_CHECK(reach());
-    if (options.range) GODWIT_CO_CHECK(co_await context.sleep(border_.way_of_part));
     co_return co_await inner().get(context, key, options);
   }
   Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
@@ -121,7 +120,6 @@ class Guarded final : public ForwardingStore {
     co_return no_answer();
   }
   std::unique_ptr<Listing> list(const ListOptions& options) override {
-    if (!border_.guards_all_calls) return inner().list(options);
     return std::make_unique<GuardedListing>(inner().list(options), *border_.away);
   }
 
@@ -137,7 +135,7 @@ class Guarded final : public ForwardingStore {
   }
   Task<PartInfo> copy_part(const Context& context, const UploadId& upload, PartPosition place,
                            const CopySource& source) override {
-    if (border_.guards_all_calls) GODWIT_CO_CHECK(reach());
+    GODWIT_CO_CHECK(reach());
     co_return co_await inner().multipart()->copy_part(context, upload, place, source);
   }
   Task<std::vector<PartInfo>> parts(const Context& context, const UploadId& upload) override {

@@ -16,7 +16,6 @@ namespace godwit::sim {
 /// Callbacks and fault settings of the wrapper through which a process accesses a region's store.
 struct Border {
   const bool* away = nullptr;
-  bool guards_all_calls = false;  ///< `away` also fails listings and the copies of parts
   /// While true, puts and deletes wait, as on a stalled disk. Null: never.
   const bool* stalls = nullptr;
   /// The prefixes of the keys that the store does not write, each with its error. Null: none.
@@ -30,7 +29,6 @@ struct Border {
   /// Draws the delay of a write whose response is lost. Returns nullopt for a normal write.
   std::function<std::optional<Duration>()> lateness;
   std::function<void(asio::awaitable<void> landing)> land;
-  Duration way_of_part{};  ///< time to download one part of an object
   /// The underlying store, which outlives the process.
   Store* region = nullptr;
   /// The clock of late writes, which arrive even while the process is frozen.

@@ -4,11 +4,7 @@
 #include "sim/audit.h"
 #include "sim/history.h"
 #include "sim/mover_run.h"
-#include "sim/older_versions.h"
 #include "sim/scenario.h"
-#include "store/memory/memory_store.h"
-#include "support/run_task.h"
-#include "support/sim/sim_world.h"
 
 namespace godwit::sim {
 namespace {
@@ -203,53 +199,6 @@ TEST(Sweep, removes_old_uploads_and_nothing_else) {
   EXPECT_TRUE(judge(sweep, nobody).empty());
   sweep.after = {young};
   EXPECT_EQ(judge(sweep, nobody).size(), 1) << "in a dry run";
-}
-
-class OlderVersionsTest : public testing::Test {
- protected:
-  OlderVersionsTest() {
-    registry_.add(memory_scheme());
-    a_ = registry_.open(world_, {.scheme = "memory", .name = "a"}).value();
-    b_ = registry_.open(world_, {.scheme = "memory", .name = "b"}).value();
-    oracle_.note("k", "old", world_.mono_now());
-  }
-  void put(Store& store, const std::string& key) {
-    MemoryBody body("old");
-    const Upload upload{.body = &body, .size = 3};
-    ASSERT_TRUE(test::run_task(world_, store.put(context_, key, upload, {})));
-  }
-  static Task<std::size_t> count(asio::awaitable<OlderVersions::Broken> check) {
-    const auto broken = co_await std::move(check);
-    co_return broken.size();
-  }
-  std::size_t lost() {
-    return test::run_task(world_, count(oracle_.check_kept({a_.get(), b_.get()}))).value();
-  }
-  std::size_t overdue() {
-    return test::run_task(world_, count(oracle_.check_expiry({a_.get(), b_.get()}))).value();
-  }
-
-  SimWorld world_{1};
-  Context context_{world_};
-  StoreRegistry registry_;
-  std::unique_ptr<Store> a_;
-  std::unique_ptr<Store> b_;
-  OlderVersions oracle_{world_, std::chrono::hours(1)};
-};
-
-TEST_F(OlderVersionsTest, every_store_keeps_a_version_until_retention_ends) {
-  EXPECT_EQ(lost(), 1);
-  put(*a_, ".godwit/versions/k/~1");
-  EXPECT_EQ(lost(), 1);
-  put(*b_, ".godwit/versions/k/~1");
-  EXPECT_EQ(lost(), 0);
-  EXPECT_EQ(overdue(), 2);
-}
-
-TEST_F(OlderVersionsTest, one_archive_suffices_for_the_loser_of_a_conflict) {
-  put(*b_, ".godwit/conflicts/1.2/k");
-  EXPECT_EQ(lost(), 0);
-  EXPECT_EQ(overdue(), 0);
 }
 
 TEST(MoverRun, is_determined_by_the_seed_alone) {

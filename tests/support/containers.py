@@ -10,6 +10,7 @@ import re
 import shlex
 import subprocess
 
+from support.hooks import AMPLE_SPACE
 from support.programs import run
 from support.wait import DEFAULT_TIMEOUT
 
@@ -108,8 +109,9 @@ class Container:
             point.parent.mkdir(parents=True, exist_ok=True)
             (point.mkdir if source.is_dir() else point.touch)(exist_ok=True)
             steps.append(["mount", "--rbind", "-r" if is_read_only else "-w", source, point])
+        env = {"PATH": "/opt:/usr/bin", **AMPLE_SPACE, **self.env}
         steps.append(["exec", "chroot", f"--userspec={self.user}", self.root, "env", "-i",
-                      "PATH=/opt:/usr/bin", *map("=".join, self.env.items()), *command])
+                      *map("=".join, env.items()), *command])
         script = "\n".join(shlex.join(map(str, step)) for step in steps)
         return ["nsenter", f"--target={self.network.holder.pid}", "--net",
                 "unshare", "--mount", "sh", "-ec", script]

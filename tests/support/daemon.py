@@ -21,6 +21,7 @@ import signal
 import ssl
 import subprocess
 
+from support.hooks import AMPLE_SPACE
 from support.ports import reserve_port
 from support.wait import DEFAULT_TIMEOUT, eventually
 
@@ -122,8 +123,8 @@ class Cli:
     def environment(self, extra=None):
         """Returns this process's environment plus `extra`. A value of None removes a variable."""
         # The interpreter may preload a sanitizer's runtime, but the binary contains its own.
-        merged = {**os.environ, "HOME": self.home, "XDG_STATE_HOME": None, "LD_PRELOAD": None,
-                  "no_proxy": "127.0.0.1,localhost", **(extra or {})}
+        merged = {**AMPLE_SPACE, **os.environ, "HOME": self.home, "XDG_STATE_HOME": None,
+                  "LD_PRELOAD": None, "no_proxy": "127.0.0.1,localhost", **(extra or {})}
         return {name: str(value) for name, value in merged.items() if value is not None}
 
     def __call__(self, *arguments, expect=0, env=None, **options):

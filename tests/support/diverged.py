@@ -1,7 +1,6 @@
 """Makes a daemon with the directories a and b set writes aside."""
 import contextlib
 
-from support.cores import IS_ON_LOG
 from support.wait import eventually
 
 
@@ -13,11 +12,7 @@ def lost_in_a_failover(daemon):
     yield
     daemon.stop()  # a running daemon could copy small bodies from its memory
     (daemon.home / "a").rename(daemon.home / "lost")
-    daemon.launch(env={"GODWIT_TEST_LOSS_PAUSE": "0s"})
-    if IS_ON_LOG:  # Without a primary, the status describes the store that is open.
-        daemon.wait_ready()
-    else:
-        eventually(lambda: daemon.status()["primary_health"] == "unhealthy", ignoring=(OSError,))
+    daemon.launch(env={"GODWIT_TEST_LOSS_PAUSE": "0s"}).wait_ready()
     daemon.cli("targets", "resume", "b")
     eventually(lambda: daemon.cli("failover", "b", "--yes", expect=None) and daemon.status()["epoch"] > 1)
     assert daemon.status()["primary"] == "b"

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdlib>
+#include <string>
 #include <thread>
 
 #include "support/run_task.h"
@@ -27,13 +29,19 @@ inline constexpr Duration kNever = std::chrono::hours(24);
 /// quickly and long waits use little CPU.
 class PollSchedule {
  public:
-  [[nodiscard]] bool expired() const { return waited() > kHangLimit; }
+  [[nodiscard]] bool expired() const { return waited() > limit(); }
   [[nodiscard]] Duration next_pause() const {
     using std::chrono::milliseconds;
     return std::clamp<Duration>(waited() / 8, milliseconds(1), milliseconds(100));
   }
 
  private:
+  /// GODWIT_TEST_WAIT_SECONDS replaces kHangLimit, so that a failing test ends sooner.
+  [[nodiscard]] static Duration limit() {
+    // NOLINTNEXTLINE(concurrency-mt-unsafe)
+    static const char* const seconds = std::getenv("GODWIT_TEST_WAIT_SECONDS");
+    return seconds == nullptr ? kHangLimit : std::chrono::seconds(std::stoi(seconds));
+  }
   [[nodiscard]] Duration waited() const { return std::chrono::steady_clock::now() - start_; }
 
   std::chrono::steady_clock::time_point start_ = std::chrono::steady_clock::now();

@@ -19,7 +19,7 @@ import pytest
 
 from support.daemon import GROUP, make_certificate
 from support.ports import reserve_port
-from support.wait import DEFAULT_TIMEOUT
+from support.wait import DEFAULT_TIMEOUT, eventually
 
 MIB = 1 << 20
 KEY, SECRET = "tester", "a secret/of+the=tests"
@@ -224,7 +224,12 @@ class Gateway:
     def send_signed(self, method, target, body=None, headers=None):
         return self.send(method, target, body, self.sign(method, target, headers))
 
-    # Checks of individual stores, through the daemon's API
+    # Checks of individual stores
+
+    def head_in_ceph(self, key):
+        """Waits for the plain object in the Ceph bucket, and returns Ceph's response to a HEAD."""
+        return eventually(lambda: self.ceph.client.head_object(Bucket=self.ceph_bucket, Key=key),
+                          ignoring=(botocore.exceptions.ClientError,))
 
     def assert_replicated(self, key, body, etag):
         """Waits for replication, then asserts that every store has this body and ETag."""

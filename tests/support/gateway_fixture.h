@@ -5,15 +5,12 @@
 
 #include <deque>
 
-#include "coordination/local_coordinator.h"
 #include "gateway/gateway.h"
-#include "primary/primary_replica.h"
+#include "replica/format/marker.h"
 #include "store/layers/forwarding.h"
 #include "store/memory/memory_store.h"
 #include "support/gateway_client.h"
-#include "support/run_task.h"
-#include "support/sim/sim_engine.h"
-#include "support/sim/sim_world.h"
+#include "support/local_group.h"
 #include "support/strict_parts.h"
 
 /// A real Gateway over real groups of memory stores, on simulated time.
@@ -27,7 +24,7 @@ using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::IsEmpty;
 
-/// Faults of a store. Keys below `.godwit/` are exempt, so health checks still succeed.
+/// Faults of a store. The marker is exempt, so health checks still succeed.
 struct StoreFaults {
   /// Delay of each HEAD, GET, PUT, DELETE and upload completion.
   Duration delay{};
@@ -49,7 +46,7 @@ class FaultyStore final : public ForwardingStore {
                       const GetOptions& options) override {
     GODWIT_CO_CHECK(co_await inject(context, key));
     GODWIT_CO_TRY(GetResult got, co_await inner().get(context, key, options));
-    if (key.starts_with(kOwnKeys)) co_return got;
+    if (key == replica::kMarkerKey) co_return got;
     got.body = std::make_unique<FaultyBody>(std::move(got.body), faults_.break_body, open_bodies_);
     co_return got;
   }
@@ -92,7 +89,7 @@ class FaultyStore final : public ForwardingStore {
   };
 
   Task<void> inject(const Context& context, const std::string& key) const {
-    if (key.starts_with(kOwnKeys)) co_return Result<void>();
+    if (key == replica::kMarkerKey) co_return Result<void>();
     const StoreFaults faults = faults_;
     if (faults.delay > 0s) {
       World& world = context.world();
@@ -123,12 +120,10 @@ class GatewayTest : public testing::Test {
 
   explicit GatewayTest(const std::string& cluster_secret = "") {
     registry_.add(memory_scheme());
-    coordinator_ = run(LocalCoordinator::open(context_, "/coordinator")).value();
     Groups groups;
     for (const std::string name : {"main", "created"}) {
-      groups_[name] = open_group(name);
-      groups.emplace(name,
-                     Group{groups_[name].get(), context_, "", kTimeout, /*has_primary=*/true});
+      groups_[name] = &open_group(name);
+      groups.emplace(name, Group{groups_[name], context_, "", kTimeout, /*has_primary=*/true});
     }
     const Config config{.region = "eu-test-1",
                         .domain = "s3.test",
@@ -147,8 +142,7 @@ class GatewayTest : public testing::Test {
   ~GatewayTest() override {
     if (gateway_) stop_gateway(0s);
     join();
-    for (const auto& [name, group] : groups_) EXPECT_TRUE(run(group->close()));
-    EXPECT_TRUE(run(coordinator_->close()));
+    local_groups_.clear();
     EXPECT_EQ(open_bodies_, 0);
   }
 
@@ -192,6 +186,11 @@ class GatewayTest : public testing::Test {
     return send({"PUT", upload + "&partNumber=" + std::to_string(number), body}).header("ETag");
   }
 
+  /// Makes "main-target" the primary of its group.
+  void switch_over() {
+    ASSERT_TRUE(run(groups_["main"]->stores().move_primary(context_, {.to = "main-target"})));
+  }
+
   /// Stops and destroys the gateway, so that the sanitizer reports any handler that still runs.
   /// Returns the simulated duration of the stop.
   Duration stop_gateway(Duration grace) {
@@ -231,26 +230,17 @@ class GatewayTest : public testing::Test {
     return std::make_unique<test::StrictParts>(std::move(store), part_rules_);
   }
 
-  std::unique_ptr<primary::PrimaryReplica> open_group(const std::string& name) {
-    const std::string primary = name + "-primary";
-    const std::string target = name + "-target";
-    std::vector<group::ReplicaStore> stores;
-    stores.push_back({primary, primary,
-                      std::make_unique<FaultyStore>(open_store(primary), faults_, open_bodies_)});
-    stores.push_back(
-        {target, target,
-         std::make_unique<FaultyStore>(open_store(target), target_faults_, open_bodies_)});
-    const group::GroupOptions options{.group = name,
-                                      .data_dir = "/" + name,
-                                      .topology = Topology::primary_replica,
-                                      .primary = primary,
-                                      .late_write_window = 1s};
-    auto opened = run(group::Group::open(context_, engine_, options, std::move(stores)));
-    primary::PrimaryReplicaOptions roles{.first = primary};
-    roles.failover.automatic = false;
-    return run(primary::PrimaryReplica::open(context_, *coordinator_, roles,
-                                             std::move(opened).value()))
-        .value();
+  log::PrimaryGroup& open_group(const std::string& name) {
+    std::vector<test::LocalGroup::NamedStore> stores;
+    const auto add = [&](const std::string& store, const StoreFaults& faults) {
+      stores.push_back(
+          {store, std::make_unique<FaultyStore>(open_store(store), faults, open_bodies_)});
+    };
+    add(name + "-primary", faults_);
+    add(name + "-target", target_faults_);
+    const test::LocalGroup::Options options{
+        name, "/" + name, {.stores = {{.fails_over = false}, {.automatic = false}}}};
+    return local_groups_.emplace_back(world_, engine_, std::move(stores), options).group();
   }
 
   asio::awaitable<void> send_into(S3Request request, S3Response& response) {
@@ -259,12 +249,12 @@ class GatewayTest : public testing::Test {
 
   kv::SimEngine engine_{[this] { return world_.random(); }};
   StoreRegistry registry_;
-  std::unique_ptr<LocalCoordinator> coordinator_;
+  std::deque<test::LocalGroup> local_groups_;
   std::deque<S3Response> responses_;
   TaskGroup background_{world_.executor()};
 
  protected:
-  std::map<std::string, std::unique_ptr<primary::PrimaryReplica>> groups_;
+  std::map<std::string, log::PrimaryGroup*> groups_;
   std::unique_ptr<Gateway> gateway_;
   std::optional<test::GatewayClient> client_;
 };

@@ -1,5 +1,4 @@
 """Waits for the files of a directory store, which a daemon may write after its response."""
-from support.cores import IS_ON_LOG
 from support.daemon import paths_below
 from support.wait import eventually
 
@@ -11,11 +10,9 @@ def installed(path, body=None):
 
 
 def older_versions(store):
-    """Returns the files of the versions that are not current."""
-    if IS_ON_LOG and (store / ".godwit/log").exists():
-        return [path for path in paths_below(store / ".godwit/bodies") if path.is_file()]
-    folders = [store / ".godwit/versions", *store.glob(".godwit/shards/*/versions")]
-    return [path for folder in folders for path in paths_below(folder) if path.name.startswith("~")]
+    """Returns the files of the bodies that are not under their keys' names, in all shards."""
+    folders = [store / ".godwit/bodies", *store.glob(".godwit/shards/*/bodies")]
+    return [path for folder in folders for path in paths_below(folder) if path.is_file()]
 
 
 def only_older_version(store):

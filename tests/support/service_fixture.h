@@ -201,6 +201,11 @@ class ServiceTest : public testing::Test {
     return text.str();
   }
 
+  /// Waits until the file `name` has `text`. A store installs a plain file after the write returns.
+  bool becomes(const std::string& name, const std::string& text) {
+    return test::eventually(world_, [&] { return contents(name) == text; });
+  }
+
   std::string node_settings;  ///< more lines for [node]
   std::string api;            ///< additional keys of [api]
   std::string group;          ///< additional keys of the group

@@ -22,12 +22,6 @@ namespace fs = std::filesystem;
 using test::eventually;
 using test::kHangLimit;
 
-/// Goes with the old core (decision 85).
-inline bool is_on_log() {
-  const char* const core = std::getenv("GODWIT_TEST_CORE");  // NOLINT(concurrency-mt-unsafe)
-  return core != nullptr && std::string_view(core) == "log";
-}
-
 class Lines final : public LogSink {
  public:
   bool wants(LogLevel) const override { return true; }

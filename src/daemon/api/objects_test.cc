@@ -36,13 +36,20 @@ TEST_F(ObjectsTest, a_read_costs_one_read_of_a_store) {
   open();
   const std::string large(5'000'000, 'x');
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k?mode=sync", "0123456789").status, 200U);
+  // Until its install, a small body is served from memory.
+  ASSERT_TRUE(becomes("a/k", "0123456789"));
+  close();
+  open();
   EXPECT_EQ(read("whole"), "0123456789");
   EXPECT_EQ(store_calls_of("whole"), "get");
   EXPECT_EQ(read("part", "bytes=3-"), "3456789");
   EXPECT_EQ(store_calls_of("part"), "get");
   EXPECT_EQ(read("end", "bytes=-2"), "89");
-  EXPECT_EQ(store_calls_of("end"), "head get") << "a suffix range needs the size";
+  EXPECT_EQ(store_calls_of("end"), "get") << "the catalog has the size for a suffix range";
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k?mode=sync", large).status, 200U);
+  ASSERT_TRUE(becomes("a/k", large));
+  close();
+  open();
   EXPECT_TRUE(read("large") == large);
   EXPECT_EQ(store_calls_of("large"), "get");
 }

@@ -18,6 +18,7 @@ class ReviewTest : public ServiceTest {
   void make_conflict(const std::string& store, const std::string& key) {
     write(store + "/" + key, "theirs");
     ASSERT_EQ(ask("PUT", kGroup + "/objects/" + key + "?mode=sync", "ours").status, 200U);
+    ASSERT_TRUE(becomes(store + "/" + key, "ours"));
   }
   Json attention() { return ask("GET", kGroup).json()["attention"]; }
 };
@@ -63,7 +64,7 @@ TEST_F(ReviewTest, a_dead_letter_says_why_and_is_delivered_by_a_retry) {
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k", "ours").status, 200U);
   const Json item = review_items(1).at(0);
   EXPECT_EQ(item["id"], "dead_letter/b/k");
-  EXPECT_TRUE(item["reason"].get<std::string>().starts_with("hole: ")) << item;
+  EXPECT_TRUE(item["reason"].get<std::string>().contains("is not a directory")) << item;
   EXPECT_EQ(attention().at(0)["kind"], "dead_letters");
   EXPECT_TRUE(has_metric("godwit_dead_letters{group=\"g\",target=\"b\",region=\"b\"} 1"));
   EXPECT_NE(resolve(item, "retry"), 204U) << "the obstacle still exists";
@@ -76,10 +77,11 @@ TEST_F(ReviewTest, a_dead_letter_says_why_and_is_delivered_by_a_retry) {
 TEST_F(ReviewTest, a_held_removal_is_undone_or_carried_out) {
   group = "detect_changes = \"scan\"\nscan_interval = \"200ms\"\nmax_deletes_per_hour = 1\n";
   open();
-  for (const std::string key : {"d/k", "d/l"}) {
+  for (const std::string key : {"d/k", "d/l", "d/m"}) {
     ASSERT_EQ(ask("PUT", kGroup + "/objects/" + key + "?mode=sync", "1").status, 200U);
   }
-  // Delete both files with the daemon stopped, so that a single scan finds both deletions.
+  ASSERT_TRUE(settled());
+  // The first of the three deletes is within the limit.
   close();
   std::filesystem::remove_all(path("a/d"));
   open();
@@ -89,8 +91,8 @@ TEST_F(ReviewTest, a_held_removal_is_undone_or_carried_out) {
   EXPECT_EQ(resolve(held.at(0), "restore"), 204U);
   EXPECT_EQ(resolve(held.at(1), "drop"), 204U);
   ASSERT_TRUE(settled());
-  EXPECT_EQ(contents("a/d/k"), "1");
-  EXPECT_FALSE(std::filesystem::exists(path("b/d/l")));
+  EXPECT_EQ(contents("a/" + held.at(0).value("key", "")), "1");
+  EXPECT_FALSE(std::filesystem::exists(path("b/" + held.at(1).value("key", ""))));
   EXPECT_TRUE(has_metric("godwit_removals_held{group=\"g\"} 0"));
 }
 
@@ -102,10 +104,10 @@ TEST_F(ReviewTest, the_list_is_paginated_and_filtered_by_kind_and_store) {
   const Json all = review_items(3);
   EXPECT_EQ(review_items(2, "?limit=2").at(1), all.at(1));
   EXPECT_EQ(review_items(1, "?start_after=" + all.at(1)["id"].get<std::string>()).at(0), all.at(2));
-  EXPECT_EQ(ask("GET", kGroup + "/review?store=c").json()["items"].at(0)["store"], "c");
+  EXPECT_EQ(review_items(3, "?store=c"), all) << "every store keeps the conflicts";
   review_items(0, "?kind=dead_letter");
   lose("c");
-  EXPECT_EQ(ask("GET", kGroup + "/review").json()["skipped"], Json::array({"c"}));
+  EXPECT_EQ(ask("GET", kGroup + "/review").json()["items"], all);
 }
 
 }  // namespace

@@ -92,7 +92,7 @@ TEST_F(VersionsTest, a_group_without_keep_versions_reports_that_none_are_kept) {
   group.clear();
   open();
   put("k", "1");
-  const Response refused = restore({{"key", "k"}, {"at", "0s"}});
+  const Response refused = restore({{"key", "k"}, {"at", "10m"}});
   EXPECT_EQ(refused.status, 501U);
   EXPECT_TRUE(refused.body.contains("keep_versions")) << refused.body;
 }

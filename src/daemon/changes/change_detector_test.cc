@@ -35,9 +35,6 @@ class CountingLog : public LogSink {
 
 class ChangeDetectorTest : public ServiceTest {
  protected:
-  bool becomes(const std::string& name, const std::string& text) {
-    return test::eventually(world_, [&] { return contents(name) == text; });
-  }
   void remove(const std::string& name) const { std::filesystem::remove_all(path(name)); }
   /// Opens the service, and makes the scans of the store "a" fail while the link "a/d" exists.
   void open_with_failing_scans() {
@@ -127,8 +124,7 @@ TEST_F(ChangeDetectorTest, changes_made_during_downtime_are_found_at_startup) {
   EXPECT_TRUE(becomes("b/k", "theirs"));
 }
 
-TEST_F(ChangeDetectorTest,
-       a_scan_finds_changes_at_its_interval_and_removals_only_where_the_config_says_so) {
+TEST_F(ChangeDetectorTest, a_scan_finds_writes_and_removals_at_its_interval) {
   group = "detect_changes = \"scan\"\nscan_interval = \"300ms\"\n";
   open();
   write("a/k", "theirs");
@@ -136,7 +132,7 @@ TEST_F(ChangeDetectorTest,
   remove("a/k");
   write("a/l", "theirs");
   ASSERT_TRUE(becomes("b/l", "theirs"));
-  EXPECT_EQ(contents("b/k"), "theirs");
+  EXPECT_TRUE(becomes("b/k", ""));
 }
 
 TEST_F(ChangeDetectorTest, a_file_name_that_is_not_a_valid_key_blocks_nothing) {

@@ -12,9 +12,6 @@
 namespace godwit::daemon {
 namespace {
 
-/// A restart of the primary voids a cut, so fewer voided cuts than this need no action.
-constexpr std::uint32_t kVoidedCutsToReport = 3;
-
 /// Formats a count with its noun: "1 store", "2 stores".
 std::string count_of(std::uint64_t count, const char* singular, const char* plural) {
   return fmt::format("{} {}", count, count == 1 ? singular : plural);
@@ -190,20 +187,6 @@ std::optional<Attention> standing_problem(const ProblemSubject& at, const Target
   std::string message = fmt::format("is {}, and cannot take over automatically", enum_name(kind));
   if (!target.last_error.empty()) message += "; " + target.last_error;
   return describe(kind, at, std::move(message));
-}
-
-/// Reports a target that has no consistent state, or cannot reach a newer one.
-std::optional<Attention> cut_problem(const ProblemSubject& at, const TargetStatus& target) {
-  if (target.is_torn) {
-    return describe(Problem::torn, at,
-                    "is torn: it ran out of space, and applied deletes ahead of earlier writes");
-  }
-  if (target.voided_cuts < kVoidedCutsToReport) return std::nullopt;
-  return describe(
-      Problem::cuts_voided, at,
-      fmt::format(
-          "has abandoned {} cuts in a row, because objects were replaced before they were copied",
-          target.voided_cuts));
 }
 
 /// Reports a recent error on a target that still works.
@@ -523,8 +506,6 @@ std::vector<Attention> attention_of(const GroupStatus& status, const GroupConfig
   std::ranges::move(review_problems(status, config), std::back_inserter(problems));
   for (const TargetStatus& target : status.targets) {
     std::ranges::move(target_problems(target, status, config), std::back_inserter(problems));
-    if (auto problem = cut_problem({config.name, target.name}, target))
-      problems.push_back(*std::move(problem));
   }
   std::ranges::move(latent_problems(status, config), std::back_inserter(problems));
   if (auto problem = moved_primary(status, config)) problems.push_back(*std::move(problem));

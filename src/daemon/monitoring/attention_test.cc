@@ -58,23 +58,6 @@ TEST(Attention, counts_holes_among_the_dead_letters) {
             "has 3 dead letters, of which 2 are holes: their objects have one copy less");
 }
 
-TEST(Attention, reports_repeatedly_voided_cuts) {
-  GroupStatus status{.primary = "a", .primary_health = Health::healthy};
-  status.targets = {target("b")};
-  status.targets[0].voided_cuts = 2;
-  EXPECT_TRUE(lines_of(status).empty());
-  status.targets[0].voided_cuts = 3;
-  EXPECT_TRUE(lines_of(status).at(0).starts_with("cuts_voided|b|has abandoned 3 cuts"));
-}
-
-TEST(Attention, a_lack_of_space_does_not_hide_that_a_store_is_torn) {
-  GroupStatus status{.primary = "a", .primary_health = Health::healthy};
-  status.targets = {target("b")};
-  status.targets[0].is_full = status.targets[0].is_torn = true;
-  EXPECT_TRUE(lines_of(status).at(0).starts_with("full|b|"));
-  EXPECT_TRUE(lines_of(status).at(1).starts_with("torn|b|"));
-}
-
 TEST(Attention, names_a_failing_witness) {
   GroupStatus status{.primary = "a", .primary_health = Health::healthy};
   status.targets = {target("b")};

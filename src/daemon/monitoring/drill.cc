@@ -227,6 +227,17 @@ class Drill {
   }
 
   /// Reads the object from `store`. Returns true once the result, good or bad, is final.
+  /// Compares the test object in a target of this node. Returns an empty report for other stores.
+  asio::awaitable<VerifyReport> compare(const StoreDrill& store) {
+    if (store.role != "target") co_return VerifyReport();
+    const VerifyOptions options{.level = VerifyLevel::content, .prefix = report_.key};
+    const Context limited = context_.with_timeout(kReadTimeout);
+    const FindingSink no_sink;
+    const auto report =
+        co_await session_.admin().upkeep().verify(limited, store.store, options, no_sink);
+    co_return report ? report->found : VerifyReport();
+  }
+
   asio::awaitable<bool> check_arrival(StoreDrill& store) {
     const auto found = co_await node::get_object(session_, report_.key,
                                                  {.from = store.store, .timeout = kReadTimeout});
@@ -234,8 +245,12 @@ class Drill {
     const bool is_damaged =
         !found && found.error().code() == Code::corrupted && found.error().retry() == Retry::never;
     if (found || is_damaged) {
+      // A read can come from memory or from another store, so only a comparison tests this one.
+      const VerifyReport compared = co_await compare(store);
+      const bool differs = !found || compared.different > 0;
+      if (!differs && compared.same < compared.total) co_return false;
       if (!store.takes_write) store.written = delay_of(store);
-      read_back(store, found ? found->body : "");
+      read_back(store, differs ? "" : found->body);
       co_return true;
     }
     if (store.takes_write) {

@@ -13,12 +13,11 @@ BOOST_DEFINE_FIXED_ENUM_CLASS(Problem, std::uint8_t, opening, not_served, primar
                               writes_refused, no_quorum, failover_paused, coordinator, etcd_member,
                               one_copy, one_copy_written, primary_moved, scan, conflicts, set_aside,
                               removals_held, holes, unreadable, damaged, background, failed, paused,
-                              target_unhealthy, full, torn, cuts_voided, dead_letters, syncing,
-                              differs, extra, lag, queue, leaving, joining, behind, warning,
-                              certificate_expiring, certificate_expired, secret_of_records,
-                              secret_of_node, low_space, access_log, importing, not_imported,
-                              span_export, shard_unhealthy, shards_split, node_unhealthy,
-                              node_silent, writes_paused)
+                              target_unhealthy, full, dead_letters, syncing, differs, extra, lag,
+                              queue, leaving, joining, behind, warning, certificate_expiring,
+                              certificate_expired, secret_of_records, secret_of_node, low_space,
+                              access_log, importing, not_imported, span_export, shard_unhealthy,
+                              shards_split, node_unhealthy, node_silent, writes_paused)
 
 /// Returns an occurrence of `kind`, with the table's severity, consequence and remedy.
 [[nodiscard]] Attention describe(Problem kind, const ProblemSubject& subject, std::string message);

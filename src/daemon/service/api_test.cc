@@ -39,7 +39,7 @@ TEST_F(ApiTest, an_object_is_written_and_read_from_the_preferred_store) {
   ASSERT_EQ(put.status, 200U) << put.body;
   EXPECT_EQ(put.json()["targets"].size(), 2U);
   EXPECT_EQ(put.json()["targets"][0]["ack"], "acknowledged");
-  EXPECT_EQ(contents("b/dir/a b"), "hello world");
+  EXPECT_TRUE(becomes("b/dir/a b", "hello world"));
   const std::string version = put.json()["version"];
   ASSERT_TRUE(settled());
 
@@ -154,6 +154,7 @@ TEST_F(ApiTest, invalid_keys_and_arguments_are_refused) {
 
 TEST_F(ApiTest, a_paused_target_waits_and_catches_up_when_resumed) {
   open();
+  ASSERT_TRUE(settled());
   const std::string target = kGroup + "/targets/b";
   EXPECT_EQ(ask("POST", target + "/pause").status, 204U);
   const Response put = ask("PUT", kGroup + "/objects/k?mode=sync", "1");
@@ -222,11 +223,12 @@ TEST_F(ApiTest, a_move_to_a_lost_primary_fails_with_the_reason) {
 TEST_F(ApiTest, jobs_report_progress_and_findings) {
   open();
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k?mode=sync", "1").status, 200U);
+  ASSERT_TRUE(settled());
   write("b/k", "damaged");
   const Json verified = run_job(R"({"kind": "verify", "target": "b"})");
   EXPECT_EQ(verified["state"], "completed");
   EXPECT_FALSE(verified["all_well"]);
-  EXPECT_EQ(verified["findings_count"], 1);
+  ASSERT_EQ(verified["findings_count"], 1);
   EXPECT_EQ(verified["findings"][0]["key"], "k");
   EXPECT_EQ(verified["done"], 1) << verified.dump();
   EXPECT_EQ(verified["total"], 1);
@@ -561,7 +563,7 @@ TEST_F(ApiTest, slow_operations_are_logged_with_the_request_id) {
   const std::string log = log_.str();
   const std::size_t line = log.find("slow request group=g request_id=mine-3 operation=put key=k");
   ASSERT_NE(line, std::string::npos) << log;
-  EXPECT_LT(log.find("store a put", line), log.find('\n', line)) << log;
+  EXPECT_LT(log.find("store a append", line), log.find('\n', line)) << log;
 }
 
 TEST_F(ApiTest, recent_events_can_exclude_write_events) {
@@ -572,7 +574,7 @@ TEST_F(ApiTest, recent_events_can_exclude_write_events) {
     return std::ranges::any_of(json["events"],
                                [](const Json& e) { return e["event"] == "write_replicated"; });
   };
-  EXPECT_TRUE(has_writes(ask("GET", kGroup + "/events").json()));
+  EXPECT_TRUE(eventually_responds(kGroup + "/events", has_writes));
   const Json others = ask("GET", kGroup + "/events?writes=false").json();
   EXPECT_FALSE(has_writes(others));
   EXPECT_FALSE(others["events"].empty());

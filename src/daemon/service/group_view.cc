@@ -29,7 +29,7 @@ void withdraw_claims(GroupStatus& status) {
   if (status.primary_health == Health::healthy) status.primary_health = Health::unknown;
   for (TargetStatus& target : status.targets) {
     target.is_known = target.caught_up = false;
-    target.last_cut.reset();
+    target.recovery_point.reset();
     target.writes_at_risk.reset();
   }
 }

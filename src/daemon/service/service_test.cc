@@ -88,7 +88,7 @@ TEST_F(ServiceTest, a_target_that_cannot_be_reached_at_the_start_is_no_failure) 
   Response refused;
   EXPECT_TRUE(test::eventually(world_, [&] {
     refused = ask("PUT", kGroup + "/objects/k2?mode=sync&timeout=300ms", "1");
-    return refused.body.contains("write refused");
+    return refused.body.contains("the write needs a target");
   })) << refused.body;
   EXPECT_EQ(refused.status, 503U) << refused.body;
   EXPECT_EQ(refused.json()["error"]["outcome"], "not_applied") << refused.body;
@@ -108,7 +108,9 @@ TEST_F(ServiceTest, a_target_unreachable_at_startup_catches_up_later) {
   EXPECT_TRUE(eventually_responds(kGroup, [](const Json& json) {
     return json["targets"][0]["health"] == "unhealthy" && json["targets"][0]["tasks"] == 1;
   }));
-  EXPECT_NE(log_.str().find("target_unhealthy group=g target=b"), std::string::npos) << log_.str();
+  EXPECT_TRUE(test::eventually(world_, [&] {
+    return log_.str().contains("target_unhealthy group=g target=b");
+  })) << log_.str();
   std::filesystem::remove(path("b"));
   EXPECT_TRUE(settled());
   EXPECT_EQ(contents("b/k"), "1");
@@ -116,6 +118,7 @@ TEST_F(ServiceTest, a_target_unreachable_at_startup_catches_up_later) {
 
 TEST_F(ServiceTest, a_paused_target_catches_up_after_a_restart_and_a_resume) {
   open();
+  ASSERT_TRUE(settled());
   ASSERT_EQ(ask("POST", kGroup + "/targets/b/pause").status, 204U);
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k", "1").status, 200U);
   close();

@@ -66,7 +66,7 @@ S3Task<VersionId> remove_object(const Call& call, const Bucket& bucket, const De
   GODWIT_CO_CHECK(co_await call.authorize(action, call.request.bucket, deletion.key));
   GODWIT_CO_TRY(std::string key, bucket.key_of(deletion.key));
   Object object{bucket, std::move(key), deletion.version_id};
-  const Context context = co_await object.write_context();
+  const Context context = object.bucket.operation_context();
   WriteParams options;
   object.bypasses_governance = co_await bypasses_governance(call, deletion.key);
   if (deletion.etag || deletion.size || deletion.modified) {

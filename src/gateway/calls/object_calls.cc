@@ -103,7 +103,6 @@ S3Task<WrittenObject> write_copy(const Call& call, const Object& object, WritePa
   transfer::Incoming body{.body = &bytes, .size = source.info.size, .s3_etag = true};
   body.interrupt = [&bytes] { bytes.is_interrupted = true; };
   body.digest = [&hashed] { return hashed.digest(); };
-  body.on_stored = announce_version(call);
   GODWIT_CO_TRY(const AdmissionControl::Share admission,
                 co_await call.admission.for_put(call.holder(), body));
   S3Result<Receipt> written = co_await call.uploads.put(object, body, options);

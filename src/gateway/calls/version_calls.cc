@@ -189,7 +189,7 @@ Reply put_lock_configuration(const Call& call) {
 Reply get_retention(const Call& call) {
   GODWIT_CO_TRY(const Object object, co_await resolve_object(call));
   GODWIT_CO_TRY(const auto version, co_await head_lockable(call, object));
-  GODWIT_CO_TRY(const ObjectLock lock, co_await lock_of(object, version));
+  const ObjectLock lock = replica::Label::parse(version.object.info.label).lock;
   const auto [mode, until] = lock.retention;
   if (mode == RetentionMode::none) co_return refuse(kNoSuchLock, "the version has no retention");
   XmlWriter xml("Retention");
@@ -212,7 +212,7 @@ Reply put_retention(const Call& call) {
 Reply get_legal_hold(const Call& call) {
   GODWIT_CO_TRY(const Object object, co_await resolve_object(call));
   GODWIT_CO_TRY(const auto version, co_await head_lockable(call, object));
-  GODWIT_CO_TRY(const ObjectLock lock, co_await lock_of(object, version));
+  const ObjectLock lock = replica::Label::parse(version.object.info.label).lock;
   if (!lock.legal_hold) co_return refuse(kNoSuchLock, "the version has no legal hold");
   XmlWriter xml("LegalHold");
   co_return call.xml_response(xml.add("Status", *lock.legal_hold ? "ON" : "OFF").finish());
@@ -238,7 +238,7 @@ S3Task<void> describe_version(const Call& call, const Object& object,
   const replica::Label parsed = replica::Label::parse(label);
   const bool is_policy_missing = policy.state == Versioning::off && !parsed.is_null;
   if (policy.has_lock || is_policy_missing || parsed.lock != ObjectLock()) {
-    GODWIT_CO_TRY(const ObjectLock lock, co_await lock_of(object, *read));
+    const ObjectLock& lock = parsed.lock;
     const auto authorize = [&call](Action action) {
       return call.authorize(action, call.request.bucket, call.request.key);
     };
@@ -260,19 +260,10 @@ void add_version_header(const Call& call, const Receipt& receipt) {
   if (version.id != kNullVersion) call.headers.add("x-amz-version-id", version.id);
 }
 
-OnStored announce_version(const Call& call) {
-  return [&call](const std::string& label) {
-    const VersionId version = version_of(Receipt{.label = label});
-    call.early_headers.emplace();
-    if (version.id != kNullVersion) call.early_headers->add("x-amz-version-id", version.id);
-  };
-}
-
 Reply reply_with_version(const Call& call, const Object& object, S3Task<std::string> work) {
   constexpr Duration kMaxSilence = std::chrono::seconds(25);  // most SDKs wait for 30 s or more
   GODWIT_CO_TRY(const VersioningPolicy policy, co_await local_versioning(object));
-  Silence silence;
-  if (policy.state == Versioning::enabled) silence.longest = kMaxSilence;
+  const Duration silence = policy.state == Versioning::enabled ? kMaxSilence : kUsualSilence;
   co_return co_await reply_when_done(call, std::move(work), silence);
 }
 

@@ -24,10 +24,8 @@ namespace godwit::gateway {
                                             const Result<group::ReadResult>& read);
 /// Adds the ID of a new version to `call.headers`, unless it is a null version.
 void add_version_header(const Call& call, const Receipt& receipt);
-/// Returns a function that puts the ID of the new version into `call.early_headers`.
-[[nodiscard]] OnStored announce_version(const Call& call);
 /// Like `reply_when_done`, for work that writes `object`. In a versioned bucket, holds back the
-/// early response for longer while the version ID is unknown.
+/// early response for longer, because that response lacks the version ID.
 [[nodiscard]] Reply reply_with_version(const Call& call, const Object& object,
                                        S3Task<std::string> work);
 /// Parses the `x-amz-object-lock-` headers of a put.

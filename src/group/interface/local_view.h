@@ -20,7 +20,7 @@ struct SystemRecord {
   Version version;
 };
 
-using catalog::Usage;
+using replica::Usage;
 
 /// Reads this node's catalogs, without a store request, the network or a primary. The results
 /// include the writes that this node's stores have acknowledged. They can lag behind other nodes,
@@ -38,7 +38,7 @@ class LocalView {
       const Context& context, const std::string& prefix) const = 0;
   /// Counts the user objects below `prefix`; during an initial sync, those recorded so far.
   /// Cost: constant for "" and for a first segment such as "photos/"; otherwise a catalog scan.
-  /// For one of the `catalog::overhead_prefixes`, returns the overhead instead.
+  /// For one of the `replica::overhead_prefixes`, returns the overhead instead.
   [[nodiscard]] virtual Task<Usage> usage(const Context& context,
                                           const std::string& prefix) const = 0;
   /// Returns the versioning policy for `key`. Usually performs no I/O.
@@ -48,10 +48,6 @@ class LocalView {
   /// Returns the history of `key`, newest first.
   [[nodiscard]] virtual Task<std::vector<ObjectVersion>> versions_of(
       const Context& context, const std::string& key) const = 0;
-  /// Returns the maximum number of bytes copied within a store by a put or a delete of `key`.
-  /// `deleted_id` names the version to delete, or is empty.
-  [[nodiscard]] virtual Task<Bytes> moved_size(const Context& context, const std::string& key,
-                                               const std::string& deleted_id) const = 0;
   /// Returns true if this node has the primary, and all stores are known to hold all its writes.
   [[nodiscard]] virtual bool is_all_replicated() const = 0;
   /// Returns true if all stores are known to hold the version of `key` that was written at `time`.

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "catalog/key_kind.h"
 #include "node/session/objects.h"
 #include "objects/encryption.h"
 #include "objects/object.h"
+#include "replica/format/key_kind.h"
 #include "store/objects.h"
 #include "world/tracer.h"
 
@@ -25,7 +25,7 @@ Duration or_default(const Call& call, Duration timeout) {
 Task<objects::Object> object_of(const Call& call, CallKind kind, const std::string& key,
                                 ReadOptions reads) {
   // A daemon's client has no access to the stores, whose dumps and copies contain system records.
-  const catalog::KeyKind& key_kind = catalog::kind_of(key);
+  const replica::KeyKind& key_kind = replica::kind_of(key);
   const bool is_private = call.rules && !key_kind.is_user_data && !key_kind.is_in_history;
   GODWIT_CO_CHECK(kind == CallKind::write || is_private ? check_user_key(key)
                                                         : check_readable(key));

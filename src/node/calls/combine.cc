@@ -93,15 +93,14 @@ static void combine(TargetStatus& all, const TargetStatus& part) {
   using T = TargetStatus;
   by_rules(all, part, kFirst(&T::name, &T::region, &T::is_remote),
            kEvery(&T::is_known, &T::caught_up, &T::reads_locally),
-           kAny(&T::is_leaving, &T::is_full, &T::is_torn, &T::reads_suspended),
-           worst_health()(&T::health),
+           kAny(&T::is_leaving, &T::is_full, &T::reads_suspended), worst_health()(&T::health),
            worst_of(State::failed, State::removed, State::paused, State::syncing)(&T::state),
            worst_of(Standing::behind, Standing::joining)(&T::standing),
            kFirstText(&T::why_failed, &T::last_error),
            kSum(&T::counts, &T::tasks, &T::dead_letters, &T::holes, &T::in_doubt, &T::active),
-           kMax(&T::counted_since, &T::lag, &T::voided_cuts, &T::round_trip, &T::workers),
+           kMax(&T::counted_since, &T::lag, &T::round_trip, &T::workers),
            if_any_has(kNested)(&T::sync), Rule{combine_comparisons}(&T::last_comparison),
-           if_all_have(kSum)(&T::writes_at_risk), if_any_has(kMin)(&T::last_cut));
+           if_all_have(kSum)(&T::writes_at_risk), if_any_has(kMin)(&T::recovery_point));
 }
 
 static void combine(TargetMetrics& all, const TargetMetrics& part) {
@@ -177,9 +176,8 @@ void combine(MoveReport& all, const MoveReport& part) {
   using namespace combining;
   using T = MoveReport;
   by_rules(all, part, kFirst(&T::to, &T::kind, &T::automatic), kDerived(&T::from),
-           kMax(&T::epoch, &T::write_pause), kSum(&T::lacking, &T::backfilled),
-           kAppend(&T::at_risk), kEvery(&T::exact), kAny(&T::is_torn),
-           if_any_has(kNested)(&T::sync), if_any_has(kMin)(&T::last_cut));
+           kMax(&T::epoch, &T::write_pause), kSum(&T::lacking), kAppend(&T::at_risk),
+           kEvery(&T::exact), if_any_has(kNested)(&T::sync), if_any_has(kMin)(&T::recovery_point));
   if (all.from == all.to) all.from = part.from;
 }
 

@@ -28,9 +28,10 @@ TEST(CombineTest, a_target_is_as_good_as_its_worst_shard) {
 
 TEST(CombineTest, the_recovery_point_is_the_oldest_cut_of_any_shard) {
   const WallTime oldest(seconds(1));
-  EXPECT_EQ(combined_target({.last_cut = oldest + seconds(1)}, {.last_cut = oldest}).last_cut,
+  EXPECT_EQ(combined_target({.recovery_point = oldest + seconds(1)}, {.recovery_point = oldest})
+                .recovery_point,
             oldest);
-  EXPECT_EQ(combined_target({}, {.last_cut = oldest}).last_cut, oldest);
+  EXPECT_EQ(combined_target({}, {.recovery_point = oldest}).recovery_point, oldest);
 }
 
 TEST(CombineTest, a_comparison_of_one_shard_proves_only_differences) {

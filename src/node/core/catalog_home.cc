@@ -6,10 +6,9 @@
 #include <sstream>
 #include <utility>
 
-#include "catalog/catalog.h"
-#include "group/group_options.h"
 #include "kv/postgres/postgres_database.h"
 #include "kv/rocks_engine.h"
+#include "replica/catalog.h"
 
 namespace godwit::node {
 namespace {
@@ -39,7 +38,7 @@ Result<std::optional<CatalogReceipt>> read_receipt(const CatalogHome& home) {
   std::istringstream fields(*text);
   if (std::getline(fields >> id >> token >> commits >> std::ws, receipt.url)) return receipt;
   return fail(Error(Code::corrupted, receipt_path(home) + " cannot be parsed")
-                  .with_hint("delete the file; the stores will then be compared"));
+                  .with_hint("delete the file"));
 }
 
 Result<std::unique_ptr<File>> write_receipt(const CatalogHome& home,
@@ -75,8 +74,6 @@ Result<void> put_row(kv::Database& database, const std::string& key, const std::
 Result<std::unique_ptr<kv::Database>> open_local(const CatalogHome& home) {
   GODWIT_TRY(auto database, kv::RocksEngine().open(home.directory, {}));
   GODWIT_CHECK(remove_tree(receipt_path(home)));  // an interrupted move may have left a receipt
-  GODWIT_TRY(const auto self, database->get(catalog::kSelfKey));
-  if (!self) GODWIT_CHECK(put_row(*database, catalog::kReplacedKey, ""));
   return database;
 }
 
@@ -98,18 +95,15 @@ Result<std::unique_ptr<PostgresDatabase>> open_remote(const CatalogHome& home,
                                                       const PostgresDatabase::Options& options,
                                                       LogSink& log) {
   GODWIT_TRY(auto database, PostgresDatabase::open(options));
-  GODWIT_TRY(const auto self, database->get(catalog::kSelfKey));
+  GODWIT_TRY(const auto self, database->get(log::kCatalogStoreKey));
   if (!self) GODWIT_CHECK(make_empty(database, options));  // a move was interrupted
   GODWIT_TRY(const auto receipt, read_receipt(home));
   const Position& found = database->inherited();
-  if (!receipt || found.token != receipt->position.token ||
-      found.commits < receipt->position.commits) {
-    GODWIT_CHECK(put_row(*database, catalog::kReplacedKey, ""));
-    if (receipt) {
-      log.write(LogLevel::warning,
-                "the catalog is not as this node left it, so the stores are compared",
-                {{"catalog", home.name}});
-    }
+  if (receipt &&
+      (found.token != receipt->position.token || found.commits < receipt->position.commits)) {
+    log.write(LogLevel::warning,
+              "the catalog is not as this node left it, so the store's log updates the catalog",
+              {{"catalog", home.name}});
   }
   GODWIT_TRY(auto file, write_receipt(home, {database->position(), options.url}));
   // The receipt is a lower bound, so it needs no fsync, and its failure does not fail the commit.
@@ -122,23 +116,14 @@ Result<std::unique_ptr<PostgresDatabase>> open_remote(const CatalogHome& home,
   return database;
 }
 
-Result<void> mark_as_replaced(PostgresDatabase::Options options) {
-  ++options.claim.token;
-  GODWIT_TRY(const auto database, PostgresDatabase::open(options));
-  return put_row(*database, catalog::kReplacedKey, "");
-}
-
 /// Takes the catalog over. A receipt can vouch only for this node's own last tenure, so the
-/// database must not lose commits. The store's marker still reveals a restored database.
+/// database must not lose commits. The store's log still reveals a restored database.
 Result<std::unique_ptr<PostgresDatabase>> open_shared(const CatalogHome& home,
                                                       PostgresDatabase::Options options) {
   options.claim.has_lease = std::bind_front(&Tenure::is_valid, home.tenure);
-  options.on_refusal = [again = options, tenure = home.tenure](const Error& refusal) {
-    // Only this owner knows of the lost commits, so it stays until the catalog records their loss.
-    if (refusal.code() != Code::corrupted || mark_as_replaced(again)) tenure->end();
-  };
+  options.on_refusal = [tenure = home.tenure](const Error& /*refusal*/) { tenure->end(); };
   GODWIT_TRY(auto database, PostgresDatabase::open(options));
-  GODWIT_TRY(const auto self, database->get(catalog::kSelfKey));
+  GODWIT_TRY(const auto self, database->get(log::kCatalogStoreKey));
   if (!self) GODWIT_CHECK(make_empty(database, options));
   return database;
 }
@@ -153,20 +138,20 @@ Result<void> copy_rows(kv::Database& from, kv::Database& to, const MoveProgress&
     rest.first = rows.back().key + '\0';
     kv::Batch batch;
     for (kv::Row& row : rows) {
-      if (row.key != catalog::kSelfKey) batch.put(std::move(row.key), std::move(row.value));
+      if (row.key != log::kCatalogStoreKey) batch.put(std::move(row.key), std::move(row.value));
     }
     GODWIT_CHECK(to.write(batch, kv::Durability::later));
     GODWIT_CHECK(progress(copied += rows.size()));
   }
-  GODWIT_TRY(const auto self, from.get(catalog::kSelfKey));
-  return self ? put_row(to, catalog::kSelfKey, *self) : Result<void>();
+  GODWIT_TRY(const auto self, from.get(log::kCatalogStoreKey));
+  return self ? put_row(to, log::kCatalogStoreKey, *self) : Result<void>();
 }
 
 /// Fails if `destination` is a complete catalog other than a copy of `source`. The source may then
 /// be the older one, as after `data_dir` was restored from before an earlier move.
 Result<void> check_no_other_catalog(kv::Database& source, PostgresDatabase& destination) {
-  GODWIT_TRY(const auto ours, source.get(catalog::kSelfKey));
-  GODWIT_TRY(const auto theirs, destination.get(catalog::kSelfKey));
+  GODWIT_TRY(const auto ours, source.get(log::kCatalogStoreKey));
+  GODWIT_TRY(const auto theirs, destination.get(log::kCatalogStoreKey));
   if (!theirs || theirs == ours) return {};
   return fail(
       Error(Code::precondition_failed, "the database already has another catalog of the store")
@@ -208,11 +193,11 @@ Result<void> copy_to_home(kv::Database& source, const CatalogHome& home,
 CatalogHome home_of(World& world, const std::string& data_dir, const std::string& group,
                     const Member& member, const Hosting& hosting) {
   return {.disk = world.disk(),
-          .directory = group::catalog_directory(data_dir, group, member.name),
+          .directory = catalog_directory(data_dir, group, member.name),
           .url = member.catalog,
           .name = fmt::format("{}/{}{}", group, member.name, hosting.shard.path()),
           .subject = member.spec.to_url(),
-          .token = static_cast<std::int64_t>(catalog::random_id(world)),
+          .token = static_cast<std::int64_t>(1 + (world.random() >> 16U)),
           .tenure = hosting.tenure};
 }
 

@@ -4,8 +4,6 @@
 
 #include <algorithm>
 
-#include "group/status_reporter.h"
-#include "log/stored/inspect.h"
 #include "objects/acl.h"
 #include "objects/cors.h"
 #include "objects/encryption.h"
@@ -18,76 +16,21 @@
 #include "objects/records/key_record.h"
 #include "objects/tags.h"
 #include "replica/format/bucket_record.h"
-#include "replica/format/cut_record.h"
-#include "replica/format/hole_record.h"
-#include "replica/format/stamp.h"
 #include "replica/format/system_record.h"
+#include "replica/log/inspect.h"
 
 namespace godwit::node {
 namespace {
 
-/// Reads folders of system records, and omits the records that a rebuilt catalog would reject.
-struct RecordReader {
-  Store& store;
-  const std::string& group;
-  const objects::Fields* logged = nullptr;  ///< all records, if the store has a log
-  std::uint32_t epoch = 0;
+using Records = std::map<std::string, std::string>;
 
-  /// Returns the values of the records below `prefix`, by the rest of their keys.
-  Task<objects::Fields> read(const Context& context, const std::string& prefix) {
-    objects::Fields values;
-    if (logged != nullptr) {
-      for (const auto& [key, value] : *logged) {
-        if (key.starts_with(prefix)) values[key.substr(prefix.size())] = value;
-      }
-      co_return values;
-    }
-    const GetOptions whole;
-    const std::unique_ptr<Listing> listing = store.list({.prefix = prefix});
-    while (true) {
-      GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(context));
-      if (page.empty()) co_return values;
-      for (const ListEntry& entry : page) {
-        GODWIT_CO_TRY(const GetResult got, co_await store.get(context, entry.key, whole));
-        GODWIT_CO_CHECK(replica::check_protection_stamped(entry.key, got.info));
-        const auto stamp = replica::stamp_of(got.info.metadata, {group, entry.key});
-        if (!stamp) continue;
-        epoch = std::max(epoch, stamp->version.epoch);
-        GODWIT_CO_TRY(std::string value,
-                      co_await read_all(*got.body, replica::kMaxSystemRecordSize));
-        values[entry.key.substr(prefix.size())] = std::move(value);
-      }
-    }
+/// Returns the values of the records below `prefix`, by the rest of their keys.
+objects::Fields records_below(const Records& records, const std::string& prefix) {
+  objects::Fields values;
+  for (const auto& [key, value] : records) {
+    if (key.starts_with(prefix)) values[key.substr(prefix.size())] = value;
   }
-};
-
-Task<void> add_holes_to(const Context& context, Store& store, Inventory& inventory) {
-  const auto listing = store.list({.prefix = std::string(replica::kHoleKeys)});
-  while (true) {
-    GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(context));
-    if (page.empty()) co_return Result<void>();
-    for (const ListEntry& entry : page) {
-      if (replica::is_hole_record_key(entry.key)) ++inventory.holes;
-    }
-  }
-}
-
-Task<void> add_cut_to(const Context& context, Store& store, const std::string& group_name,
-                      Inventory& inventory) {
-  const GetOptions whole;
-  const Result<GetResult> got = co_await store.get(context, replica::kCutRecordKey, whole);
-  if (replica::is_not_found(got)) co_return Result<void>();
-  if (!got) co_return std::unexpected(got.error());
-  GODWIT_CO_TRY(const std::string text, co_await read_all(*got->body, replica::kMaxCutRecordSize));
-  const auto record = replica::CutRecord::decode(text);
-  if (record && record->group != group_name) co_return Result<void>();
-  // A damaged record leaves the store between two cuts, for all that a rebuilt catalog can tell.
-  if (!record || record->is_torn) inventory.is_torn = true;
-  if (!record || !record->timeline) co_return Result<void>();
-  inventory.epoch = std::max(inventory.epoch, record->timeline->epoch);
-  if (const auto time = group::time_of_cut({.timeline = record->timeline}))
-    inventory.last_cut = std::min(*time, inventory.last_cut.value_or(*time));
-  co_return Result<void>();
+  return values;
 }
 
 void add_bucket_to(Inventory& inventory, const std::string& name, const std::string& record,
@@ -117,26 +60,22 @@ void add_bucket_to(Inventory& inventory, const std::string& name, const std::str
 
 }  // namespace
 
-Task<void> add_to_inventory(const Context& context, Store& store, const std::string& group,
-                            const std::string& cluster_secret, Inventory& inventory) {
-  const auto records = co_await log::read_records(context, store);
-  const bool has_log = records || (records.error().code() != Code::unsupported &&
-                                   records.error().code() != Code::not_found);
-  if (has_log) GODWIT_CO_CHECK(records);
-  objects::Fields logged;
-  if (records) logged.insert(records->begin(), records->end());
-  RecordReader reader{.store = store, .group = group, .logged = records ? &logged : nullptr};
-  const std::string bucket_folder = replica::bucket_key("");
-  const std::string policy_prefix = replica::policy_key("/");
-  const std::string key_folder = fmt::format("{}keys/", replica::kSystemKeys);
-  GODWIT_CO_TRY(const objects::Fields buckets, co_await reader.read(context, bucket_folder));
-  GODWIT_CO_TRY(const objects::Fields policies, co_await reader.read(context, policy_prefix));
-  GODWIT_CO_TRY(const objects::Fields keys, co_await reader.read(context, key_folder));
-  const std::string data_folder =
-      fmt::format("{}{}/", replica::kSystemKeys, objects::kDataKeyFolder);
-  GODWIT_CO_TRY(const objects::Fields data_keys, co_await reader.read(context, data_folder));
+Task<void> add_to_inventory(const Context& context, Store& store, const std::string& cluster_secret,
+                            Inventory& inventory) {
+  const Result<Records> records = co_await log::read_records(context, store);
+  // A store of the earlier format has no log, and is adopted without its records.
+  if (!records &&
+      (records.error().code() == Code::unsupported || records.error().code() == Code::not_found))
+    co_return Result<void>();
+  GODWIT_CO_CHECK(records);
+  const auto folder = [&records](std::string_view name) {
+    return records_below(*records, fmt::format("{}{}/", replica::kSystemKeys, name));
+  };
+  const objects::Fields buckets = folder(replica::kBucketFolder);
+  const objects::Fields policies = records_below(*records, replica::policy_key("/"));
+  const objects::Fields keys = folder("keys");
+  const objects::Fields data_keys = folder(objects::kDataKeyFolder);
 
-  inventory.epoch = std::max(inventory.epoch, reader.epoch);
   for (const auto& [name, record] : policies) {
     const auto policy = replica::VersioningPolicy::parse(record);
     if (policy.state != replica::Versioning::off) inventory.buckets[name] = {"versioning"};
@@ -159,12 +98,9 @@ Task<void> add_to_inventory(const Context& context, Store& store, const std::str
       ++inventory.accepted;
     }
   }
-  if (records) {
-    GODWIT_CO_TRY(const auto time, co_await log::read_recovery_point(context, store));
-    if (time) inventory.last_cut = std::min(*time, inventory.last_cut.value_or(*time));
-  }
-  GODWIT_CO_CHECK(co_await add_cut_to(context, store, group, inventory));
-  co_return co_await add_holes_to(context, store, inventory);
+  GODWIT_CO_TRY(const auto time, co_await log::read_recovery_point(context, store));
+  if (time) inventory.recovery_point = std::min(*time, inventory.recovery_point.value_or(*time));
+  co_return Result<void>();
 }
 
 }  // namespace godwit::node

@@ -9,14 +9,12 @@
 
 #include "coordination/local_coordinator.h"
 #include "coordination/witness.h"
-#include "group/group_options.h"
 #include "http/client.h"
 #include "node/core/inventory.h"
-#include "node/log_core/log_origin.h"
+#include "node/core/origin.h"
+#include "node/stores/catalog_home.h"
 #include "node/stores/store_opener.h"
 #include "node/stores/vault.h"
-#include "replica/format/stamp.h"
-#include "replica/trust/marker_note.h"
 #include "store/layers/shard_view.h"
 #include "store/objects.h"
 #include "world/real/real_world.h"
@@ -110,92 +108,30 @@ Task<bool> find_foreign_object(const Context& context, Store& store) {
     for (const ListEntry& entry : page) {
       if (entry.key.starts_with(kOwnKeys) || entry.key.ends_with('/')) continue;
       GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, store, entry.key));
-      if (object && !object->metadata.user.contains(replica::kStampMetadata) &&
-          !object->metadata.user.contains(kBodyMetadata))
-        co_return true;
+      if (object && !object->metadata.user.contains(kBodyMetadata)) co_return true;
     }
     if (page.empty() || !page.back().key.starts_with(kOwnKeys)) break;
   }
   co_return false;
 }
 
-Task<void> take_inventory(const Context& context, Store& store, const std::string& group,
-                          const std::string& cluster_secret, Inventory& inventory) {
-  GODWIT_CO_CHECK(co_await add_to_inventory(context, store, group, cluster_secret, inventory));
-  GODWIT_CO_TRY(const auto marker, co_await replica::read_marker(context, store));
-  if (marker && marker->note)
-    inventory.epoch = std::max(inventory.epoch, marker->note->state.epoch);
-  co_return Result<void>();
-}
-
-Task<std::string> promote_successor(const Context& context, Coordinator& coordinator,
-                                    const Lineup& lineup) {
-  GODWIT_CO_TRY(const GroupSnapshot saved, co_await coordinator.read(context, lineup.group));
-  const std::string& former = saved.state.primary;
-  if (saved.revision == 0 || std::ranges::count(lineup.stores, former) > 0) co_return "";
-  if (lineup.successor.empty()) {
-    co_return fail(
-        Error(Code::precondition_failed,
-              fmt::format("the primary '{}' is omitted, and no other store has a marker", former))
-            .with_hint("mount the disks, or start a new service with another --data-dir"));
-  }
-  GroupSnapshot next = saved;
-  next.state.promote(lineup.successor, MoveKind::failover);
-  next.state.record_force();
-  ++next.state.changes;
-  const WallTime now = context.world().wall_now();
-  merge_incidents(next.state.incidents, {{{.kind = IncidentKind::failover,
-                                           .store = former,
-                                           .began = now,
-                                           .cause = "`godwit recover` ran without the primary",
-                                           .successor = lineup.successor,
-                                           .moved = now,
-                                           .epoch = next.state.epoch}}});
-  GODWIT_CO_CHECK(co_await coordinator.compare_and_swap(context, lineup.group, next));
-  co_return former;
-}
-
-asio::awaitable<void> check_lineup(const Context& context, const std::string& directory,
-                                   const Lineup& lineup,
-                                   Result<std::optional<std::string>>& former) {
-  const auto coordinator = co_await LocalCoordinator::open(context, directory);
-  if (!coordinator) co_return;  // opening the group reports the same error
-  const Result<std::string> replaced = co_await promote_successor(context, **coordinator, lineup);
-  former = replaced;
-  std::ignore = co_await (*coordinator)->close();  // only releases the lock
-}
-
-Task<void> write_first_state(const Context& context, const Lineup& lineup, std::uint32_t epoch) {
-  const std::string directory = lineup.data_dir + "/coordinator";
+Task<void> write_first_state(const Context& context, const std::string& data_dir,
+                             const std::string& group, const std::string& store) {
+  const std::string directory = data_dir + "/coordinator";
   GODWIT_CO_TRY(const auto coordinator, co_await LocalCoordinator::open(context, directory));
   GroupSnapshot first;
-  first.state.epoch = epoch;
-  first.state.created = context.world().wall_now();
-  first.state.primary = lineup.successor;
-  first.state.edit(lineup.successor).standing = Standing::in_sync;
-  GODWIT_CO_CHECK(co_await coordinator->compare_and_swap(context, lineup.group, first));
+  first.state.epoch = epoch_by_clock(0, context.world().wall_now());
+  first.state.primary = store;
+  first.state.edit(store).standing = Standing::in_sync;
+  GODWIT_CO_CHECK(co_await coordinator->compare_and_swap(context, group, first));
   co_return co_await coordinator->close();
-}
-
-/// Appends the creation time of the group that the `data_dir` of `config` has served, if any.
-Task<void> add_saved_creation(const Context& context, const GroupConfig& config,
-                              std::vector<WallTime>& creations) {
-  const std::string directory = config.data_dir + "/coordinator";
-  if (!context.world().disk().stat(directory)) co_return Result<void>();
-  GODWIT_CO_TRY(const auto coordinator, co_await LocalCoordinator::open(context, directory));
-  const Result<GroupSnapshot> saved = co_await coordinator->read(context, config.name);
-  GODWIT_CO_CHECK(co_await coordinator->close());
-  GODWIT_CO_CHECK(saved);
-  if (saved->revision > 0) creations.push_back(saved->state.created);
-  co_return Result<void>();
 }
 
 /// Appends the origin of a log in the `data_dir` of `config`, if any.
 Task<void> add_saved_origin(const Context& context, const GroupConfig& config,
                             std::vector<std::uint64_t>& origins) {
   for (const StoreConfig& store : config.stores) {
-    const std::string directory =
-        group::catalog_directory(config.data_dir, config.name, store.name);
+    const std::string directory = catalog_directory(config.data_dir, config.name, store.name);
     GODWIT_CO_TRY(const auto origin, co_await origin_of_catalog(context, directory));
     if (!origin) continue;
     origins.push_back(*origin);
@@ -240,52 +176,36 @@ bool are_names_swapped(const GroupConfig& config, const std::vector<StoreSpec>& 
                        Duration timeout) {
   GODWIT_ASSERT(config.stores.size() == 2 && stores.size() == 2);
   RealWorld world;
-  const group::GroupOptions options{.group = config.name, .data_dir = config.data_dir};
   CancelSource refuted;
-  std::vector<WallTime> creations;
-  std::vector<std::uint64_t> origins;  // of the stores with a log
+  std::vector<std::uint64_t> origins;
   std::vector<Visit> visits;
   for (std::size_t i = 0; i < stores.size(); ++i) {
     const auto read = [&, i](const Context& context, Store& store) -> Task<void> {
-      GODWIT_CO_TRY(const group::StoredNames names, co_await group::load_names(world, options));
-      GODWIT_CO_TRY(const auto marker, co_await replica::read_marker(context, store));
-      bool has_other_name =
-          marker && marker->names.group == (names.group.empty() ? config.name : names.group) &&
-          marker->names.store == names.stored(config.stores[1 - i].name);
+      GODWIT_CO_TRY(const auto names, co_await replica::read_marker_names(context, store));
+      const std::string& other = config.stores[1 - i].name;
+      bool has_other_name = names && names->group == config.name && names->store == other;
       // If another program has named the stores, only the catalogs know their present names.
-      if (!has_other_name && marker && !marker->note &&
-          (marker->names.group != config.name || marker->names.store != config.stores[i].name)) {
-        const std::string directory =
-            group::catalog_directory(config.data_dir, config.name, config.stores[1 - i].name);
+      if (!has_other_name && names &&
+          (names->group != config.name || names->store != config.stores[i].name)) {
+        const std::string directory = catalog_directory(config.data_dir, config.name, other);
         GODWIT_CO_TRY(has_other_name, co_await is_catalog_of(context, directory, store));
       }
       std::optional<std::uint64_t> origin;
-      if (has_other_name && !marker->note) {
+      if (has_other_name) {
         GODWIT_CO_TRY(origin, co_await origin_of_store(context, store));
       }
-      if (origin) {
-        origins.push_back(*origin);
-      } else if (has_other_name && marker->note) {
-        creations.push_back(marker->note->state.created);
-      } else {
-        refuted.cancel();
-      }
+      origin ? origins.push_back(*origin) : refuted.cancel();
       co_return Result<void>();
     };
     visits.push_back({.spec = stores[i], .read = read});
   }
   const Context context = Context(world).with_cancel(refuted.token()).with_timeout(timeout);
   world.run(visit_all(context, config.ca_file, visits));  // opening the group reports any error
-  if (refuted.token().cancelled()) return false;
+  if (refuted.token().cancelled() || origins.empty()) return false;
   const Context unlimited(world);
   Result<void> saved;
-  if (!origins.empty()) {
-    world.run(keep_result(add_saved_origin(unlimited, config, origins), saved));
-    return saved && origins.size() >= 2 && std::ranges::min(origins) == std::ranges::max(origins);
-  }
-  world.run(keep_result(add_saved_creation(unlimited, config, creations), saved));
-  return saved && creations.size() >= 2 &&
-         std::ranges::min(creations) == std::ranges::max(creations);
+  world.run(keep_result(add_saved_origin(unlimited, config, origins), saved));
+  return saved && origins.size() >= 2 && std::ranges::min(origins) == std::ranges::max(origins);
 }
 
 Result<bool> has_foreign_objects(const StoreSpec& store, const std::string& ca_file,
@@ -309,7 +229,7 @@ Result<Inventory> read_inventory(const StoreSpec& store, const std::string& ca_f
   RealWorld world;
   Inventory inventory;
   const auto read = [&](const Context& context, Store& opened) {
-    return take_inventory(context, opened, names.group, cluster_secret, inventory);
+    return add_to_inventory(context, opened, cluster_secret, inventory);
   };
   std::vector<Visit> visits;
   for (Shard shard{.count = names.shards}; shard.index < shard.count; ++shard.index)
@@ -345,21 +265,21 @@ Result<void> restore_vault(const std::vector<StoreSpec>& stores, const std::stri
   return copied;
 }
 
-Result<std::optional<std::string>> replace_absent_primary(const Lineup& lineup) {
+bool is_in_use(const GroupConfig& config) {
   RealWorld world;
-  const std::string directory = lineup.data_dir + "/coordinator";
-  if (!world.disk().stat(directory)) return "";  // the group is new
-  Result<std::optional<std::string>> former;
   const Context context(world);
-  world.run(check_lineup(context, directory, lineup, former));
-  return former;
+  std::vector<std::uint64_t> origins;
+  Result<void> opened;
+  world.run(keep_result(add_saved_origin(context, config, origins), opened));
+  return !opened;
 }
 
-Result<void> begin_in_epoch(const Lineup& lineup, std::uint32_t epoch) {
+Result<void> begin_later_epoch(const std::string& data_dir, const std::string& group,
+                               const std::string& store) {
   RealWorld world;
   const Context context(world);
   Result<void> written;
-  world.run(keep_result(write_first_state(context, lineup, epoch), written));
+  world.run(keep_result(write_first_state(context, data_dir, group, store), written));
   return written;
 }
 

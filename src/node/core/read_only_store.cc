@@ -5,11 +5,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "log/decide/attributes.h"
 #include "node/core/read_sources.h"
 #include "node/session/objects.h"
-#include "replica/format/stamp.h"
-#include "replica/format/stored_attributes.h"
+#include "replica/decide/attributes.h"
 #include "store/errors.h"
 #include "store/objects.h"
 #include "transfer/attributes.h"
@@ -18,40 +16,11 @@
 namespace godwit::node {
 namespace {
 
-/// Sorts after all of godwit's own keys, which can far outnumber those of the user.
-constexpr std::string_view kAfterOwnKeys = ".godwit/~";
-/// A reader without a catalog cannot keep finer checksums, so each range would read its whole
-/// block.
-constexpr Bytes kLargestVerifiedBlock = 64 * kMiB;
-
-/// Returns the object without a body if `options` is absent.
-Task<GetResult> get_or_head(const Context& context, Store& store, const std::string& key,
-                            const std::optional<GetOptions>& options) {
-  if (options) co_return co_await store.get(context, key, *options);
-  GODWIT_CO_TRY(ObjectInfo info, co_await store.head(context, key));
-  co_return GetResult{.info = std::move(info)};
-}
-
 /// Returns the first user objects among `keys`, or none if there are none.
 Task<std::vector<ListEntry>> first_page_at(const Context& context, ReadSources& sources,
                                            ReadSource& source, ListOptions keys) {
-  const auto is_own = [](const ListEntry& entry) { return entry.key.starts_with(kOwnKeys); };
-  std::vector<ListEntry> page;
-  if (source.log) {
-    GODWIT_CO_TRY(page, co_await list_page(context, *source.log, *source.store, keys));
-  }
-  while (page.empty() && !source.log) {
-    const std::unique_ptr<Listing> listing = source.store->list(keys);
-    Result<std::vector<ListEntry>> listed = co_await listing->next(context);
-    if (!listed && listed.error().code() == Code::not_found)  // the whole store is missing
-      co_return fail(
-          Error(Code::unavailable, listed.error().to_string()).caused_by(listed.error()));
-    GODWIT_CO_TRY(page, std::move(listed));
-    if (page.empty()) break;
-    keys.start_after = std::max<std::string_view>(page.back().key, kAfterOwnKeys);
-    std::erase_if(page, is_own);
-  }
-  GODWIT_CO_CHECK(co_await sources.check_complete(context, source));
+  GODWIT_CO_TRY(auto page, co_await list_page(context, *source.log, *source.store, keys));
+  GODWIT_CO_CHECK(sources.check_complete(source));
   co_return page;
 }
 
@@ -62,7 +31,7 @@ Task<T> with_failure_report(World& world, ReadSources& sources, ReadSource& sour
   Result<T> result = co_await std::move(read);
   if (result) co_return result;
   const Error& error = result.error();
-  if (error.code() == Code::cancelled && world.mono_now() - start >= primary::kUnresponsive) {
+  if (error.code() == Code::cancelled && world.mono_now() - start >= kUnresponsive) {
     sources.report_failure(source, Error(Code::timed_out, "the store responds too slowly"));
   } else if (error.retry() == Retry::later && !error.where().store.empty()) {
     sources.report_failure(source, error);
@@ -170,16 +139,18 @@ Task<T> ReadOnlyStore::read_first(const Context& context, const Order& order,
   const auto reported = [&](const Context& own, ReadSource& source) {
     return with_failure_report(world(), *sources_, source, read(own, source));
   };
-  primary::HedgedRead<T, decltype(reported), ReadSource> hedged(context, order, reported);
+  HedgedRead<T, decltype(reported), ReadSource> hedged(context, order, reported);
   const ReadPreference preference = options.preference.value_or(config_.read_preference);
-  co_return co_await hedged.run(primary::hedge_delay(preference, order), sources_->hedges());
+  co_return co_await hedged.run(hedge_delay(preference, order), sources_->hedges());
 }
 
 Task<ReadOnlyStore::Found> ReadOnlyStore::find(const Context& context, const Order& order,
                                                Request& request) {
   GODWIT_CO_CHECK(check_user_key(request.key));
   const MonoTime start = world().mono_now();
-  const auto read = [&](const Context& own, ReadSource& at) { return find_at(own, at, request); };
+  const auto read = [&](const Context& own, ReadSource& at) {
+    return find_in_logs(own, Order(1, &at), 1, request);
+  };
   const MeshReader* const mesh = sources_->mesh();
   const bool needs_quorum = mesh != nullptr && mesh->quorum() > 1 && request.options.from.empty();
   auto first = needs_quorum ? find_in_logs(context, order, mesh->quorum(), request)
@@ -204,9 +175,7 @@ Task<ReadOnlyStore::Found> ReadOnlyStore::find_in_logs(const Context& context, O
                                                        std::size_t quorum, Request& request) {
   ReadSource& source = *stores.front();
   std::vector<log::ReadOnlyReplica*> logs;
-  for (const ReadSource* const each : stores) {
-    if (each->log) logs.push_back(each->log.get());
-  }
+  for (const ReadSource* const each : stores) logs.push_back(each->log.get());
   const MeshReader* const mesh = sources_->mesh();
   if (request.options.at_least && quorum == 1)
     GODWIT_CO_CHECK(co_await source.log->catch_up(context));
@@ -216,7 +185,7 @@ Task<ReadOnlyStore::Found> ReadOnlyStore::find_in_logs(const Context& context, O
   Result<log::Replica::Object> got = co_await std::move(reading);
   if (!got && got.error().code() == Code::not_found) {
     if (request.options.at_least) co_return lacks_version(source);
-    if (quorum == 1) GODWIT_CO_CHECK(co_await sources_->check_complete(context, source));
+    if (quorum == 1) GODWIT_CO_CHECK(sources_->check_complete(source));
     request.lacking = &source;
   }
   GODWIT_CO_TRY(log::Replica::Object object, std::move(got));
@@ -229,45 +198,6 @@ Task<ReadOnlyStore::Found> ReadOnlyStore::find_in_logs(const Context& context, O
     co_return lacks_version(source);
   co_return Found{{std::move(info), std::move(version), source.name},
                   std::move(object.content.body)};
-}
-
-Task<ReadOnlyStore::Found> ReadOnlyStore::find_at(const Context& context, ReadSource& source,
-                                                  Request& request) {
-  if (source.log) co_return co_await find_in_logs(context, Order(1, &source), 1, request);
-  Result<GetResult> got = co_await get_or_head(context, *source.store, request.key, request.get);
-  if (!got && got.error().code() == Code::not_found) {
-    if (request.options.at_least) co_return lacks_version(source);
-    GODWIT_CO_CHECK(co_await sources_->check_complete(context, source));
-    request.lacking = &source;
-  }
-  GODWIT_CO_TRY(GetResult object, std::move(got));
-  ObjectInfo& info = object.info;
-  GODWIT_CO_CHECK(check_not_encrypted(source, info));
-  const replica::Owner owner{.group = sources_->group(), .key = request.key};
-  Version version{.time = HybridTime::at(info.modified), .region = source.region};
-  if (const auto stamp = replica::stamp_of(info.metadata, owner)) {
-    version = stamp->version;
-    catalog::Version row{.dot = stamp->dot};
-    row.time = version.time;
-    catalog::Content content{.label = stamp->label};
-    replica::restore_attributes(info, content);
-    row.content = std::make_shared<const catalog::Content>(std::move(content));
-    const transfer::Checksums checksums = replica::checksums_in(*source.store, info);
-    if (request.get &&
-        (!request.get->range || checksums.block_size(info.size) <=
-                                    std::max(kLargestVerifiedBlock, request.get->range->size))) {
-      const transfer::AnsweredGet answered{*source.store, request.key, *request.get, info.etag};
-      const auto opened =
-          co_await verify_range(context, answered, object, *request.get, {checksums});
-      if (!opened && is_unmet_condition(opened.error()))
-        co_return fail(Code::unavailable, opened.error().message());
-      GODWIT_CO_CHECK(opened);
-    }
-    replica::set_public_attributes(info, row);
-  }
-  if (version < request.options.at_least) co_return lacks_version(source);
-  info.metadata = replica::without_stamp(std::move(info.metadata));
-  co_return Found{{std::move(info), std::move(version), source.name}, std::move(object.body)};
 }
 
 Task<Object> ReadOnlyStore::get(std::string key, ReadOptions options, std::stop_token stop) {

@@ -6,16 +6,15 @@
 #include <tuple>
 #include <utility>
 
-#include "log/mesh/mesh_store.h"
+#include "mesh/mesh_store.h"
 #include "node/config/plan.h"
-#include "world/test_hooks.h"
 
 namespace godwit::node {
 namespace {
 
 /// The interval between reads of the marker of a store that has failed.
 constexpr Duration kMarkerRetryInterval = std::chrono::seconds(2);
-/// Limits `health_check_interval`, because only the markers reveal a new primary.
+/// Limits `health_check_interval`, because only these checks reveal a new primary.
 constexpr Duration kMaxMarkerInterval = std::chrono::seconds(30);
 /// A store is behind if its last entry is so much older than another store's.
 constexpr Duration kMaxEntryLag = 2 * kMaxMarkerInterval;
@@ -23,11 +22,7 @@ constexpr Duration kMaxEntryLag = 2 * kMaxMarkerInterval;
 }  // namespace
 
 ReadSources::ReadSources(World& world, const GroupConfig& config, LogSink& log)
-    : world_(world),
-      config_(config),
-      log_(log),
-      reads_logs_(read_test_hook(world, TestHook::core) == "log"),
-      watches_(world.executor()) {}
+    : world_(world), config_(config), log_(log), watches_(world.executor()) {}
 
 void ReadSources::add(const std::string& name, std::unique_ptr<Store> store) {
   GODWIT_ASSERT(watches_.running() == 0);
@@ -36,10 +31,6 @@ void ReadSources::add(const std::string& name, std::unique_ptr<Store> store) {
 
 Task<void> ReadSources::start(const Context& context) {
   if (config_.topology != Topology::primary_replica) {
-    if (!reads_logs_) {
-      co_return invalid_setting("read_only", "applies only to a group with a primary",
-                                "connect to a daemon instead");
-    }
     GODWIT_CO_TRY(mesh_, MeshReader::of(config_));
   }
   unchecked_ = sources_.size();
@@ -50,8 +41,7 @@ Task<void> ReadSources::start(const Context& context) {
              return source.facts.has_value();
            });
   }));
-  const Context patient =
-      reads_logs_ ? context.with_timeout(config_.health_check_timeout) : context;
+  const Context patient = context.with_timeout(config_.health_check_timeout);
   std::ignore = co_await checked_.wait_until(patient, [this] { return unchecked_ == 0; });
   co_return same_group_;
 }
@@ -88,15 +78,8 @@ asio::awaitable<void> ReadSources::watch(Context context, ReadSource& source) {
 }
 
 Task<void> ReadSources::read_marker(const Context& context, ReadSource& source) {
-  std::optional<replica::MarkerContents> marker;
-  Result<std::optional<log::Marker>> of_log = fail(Code::unsupported, "the store has no log");
-  if (reads_logs_) of_log = co_await log::read_marker(context, *source.store);
-  if (!of_log && of_log.error().code() == Code::unsupported) {
-    GODWIT_CO_TRY(marker, co_await replica::read_marker(context, *source.store));
-  } else {
-    GODWIT_CO_CHECK(of_log);
-    if (*of_log) marker.emplace().names = {(*of_log)->group, (*of_log)->store};
-  }
+  GODWIT_CO_TRY(std::optional<log::Marker> marker,
+                co_await log::read_marker(context, *source.store));
   source.marker.reset();
   const auto unusable = [&source](const std::string& cause, const char* hint) {
     return fail(Error(Code::unavailable, cause)
@@ -105,17 +88,17 @@ Task<void> ReadSources::read_marker(const Context& context, ReadSource& source) 
   };
   if (!marker)
     co_return unusable("the store is new or was emptied", "check its URL, or start the writer");
-  if (group_.empty()) group_ = marker->names.group;
-  if (marker->names.group != group_) {
+  if (group_.empty()) group_ = marker->group;
+  if (marker->group != group_) {
     const std::string cause =
         fmt::format("'{}' belongs to the group '{}', but another store to '{}'", source.name,
-                    marker->names.group, group_);
+                    marker->group, group_);
     same_group_ = fail(Error(Code::invalid_argument, cause).with_hint("check the stores' URLs"));
     co_return unusable(cause, "check its URL");
   }
   source.marker = std::move(marker);
-  if (of_log && !source.log)
-    source.log = std::make_unique<log::ReadOnlyReplica>(world_, *source.store, **of_log);
+  if (!source.log)
+    source.log = std::make_unique<log::ReadOnlyReplica>(world_, *source.store, *source.marker);
   co_return Result<void>();
 }
 
@@ -134,8 +117,8 @@ asio::awaitable<void> ReadSources::check_health(const Context& context, ReadSour
   const MonoTime start = world_.mono_now();
   Result<void> read = co_await read_marker(bounded, source);
   const Duration round_trip = world_.mono_now() - start;
-  if (read && source.log) read = co_await source.log->catch_up(context);
-  if (read && source.log) read = update_facts(source);
+  if (read) read = co_await source.log->catch_up(context);
+  if (read) read = update_facts(source);
   if (!context.check()) co_return;
   if (!read) co_return report_failure(source, read.error());
   source.read_time.add(round_trip);
@@ -152,19 +135,6 @@ void ReadSources::report_failure(ReadSource& source, const Error& error) {
   failed_.notify_all();
 }
 
-/// Returns null if no marker has a state, as in a group with several nodes.
-const GroupState* ReadSources::newest_state() const {
-  const GroupState* newest = nullptr;
-  for (const ReadSource& source : sources_) {
-    if (!source.marker || !source.marker->note) continue;
-    const GroupState& state = source.marker->note->state;
-    if (newest == nullptr ||
-        std::tie(state.epoch, state.changes) > std::tie(newest->epoch, newest->changes))
-      newest = &state;
-  }
-  return newest;
-}
-
 /// Returns null if no log has been read, or the group has no primary.
 const LogFacts* ReadSources::newest_facts() const {
   const LogFacts* newest = nullptr;
@@ -178,10 +148,8 @@ const LogFacts* ReadSources::newest_facts() const {
 bool ReadSources::is_primary(const ReadSource& source) const {
   if (mesh_) return false;
   if (const LogFacts* const facts = newest_facts(); facts != nullptr && !facts->primary.empty())
-    return (source.marker ? source.marker->names.store : source.name) == facts->primary;
-  const GroupState* const state = newest_state();
-  if (state == nullptr) return source.name == config_.configured_primary;
-  return (source.marker ? source.marker->names.store : source.name) == state->primary;
+    return (source.marker ? source.marker->store : source.name) == facts->primary;
+  return source.name == config_.configured_primary;
 }
 
 std::string ReadSources::primary_region() const {
@@ -192,27 +160,18 @@ std::string ReadSources::primary_region() const {
 
 /// Returns `joining` for an incomplete store, and `behind` for any other that is not in sync.
 Standing ReadSources::standing_of(const ReadSource& source) const {
-  if (!source.marker) return Standing::joining;
-  if (source.log) {
-    if (!source.facts || !source.facts->is_complete) return Standing::joining;
-    const LogFacts* const newest = newest_facts();
-    const bool is_behind = newest != nullptr && (source.facts->moves < newest->moves ||
-                                                 source.facts->time + kMaxEntryLag < newest->time);
-    return is_behind ? Standing::behind : Standing::in_sync;
-  }
-  const GroupState* const state = newest_state();
-  if (state == nullptr) return Standing::in_sync;
-  const auto& [names, note] = *source.marker;
-  if (!note || !note->is_complete) return Standing::joining;
-  return state->member(names.store).is_in_sync() ? Standing::in_sync : Standing::behind;
+  if (!source.marker || !source.facts || !source.facts->is_complete) return Standing::joining;
+  const LogFacts* const newest = newest_facts();
+  const bool is_behind = newest != nullptr && (source.facts->moves < newest->moves ||
+                                               source.facts->time + kMaxEntryLag < newest->time);
+  return is_behind ? Standing::behind : Standing::in_sync;
 }
 
-Task<void> ReadSources::check_complete(const Context& context, ReadSource& source) {
+Result<void> ReadSources::check_complete(ReadSource& source) const {
   // A caller has just read the log, which an emptied store does not have.
-  if (source.log) GODWIT_CO_CHECK(update_facts(source));
-  if (!source.log) GODWIT_CO_CHECK(co_await read_marker(context, source));
-  if (standing_of(source) != Standing::joining) co_return Result<void>();
-  co_return fail(Code::unavailable, fmt::format("'{}' has no complete copy yet", source.name));
+  GODWIT_CHECK(update_facts(source));
+  if (standing_of(source) != Standing::joining) return {};
+  return fail(Code::unavailable, fmt::format("'{}' has no complete copy yet", source.name));
 }
 
 Result<ReadSources::Order> ReadSources::order(const ReadOptions& options) {
@@ -257,10 +216,6 @@ GroupStatus ReadSources::status() const {
   if (const LogFacts* const facts = newest_facts()) {
     status.primary = facts->primary;
     status.epoch = facts->moves + 1;
-  }
-  if (const GroupState* const state = newest_state()) {
-    status.primary = state->primary;  // stays if the config omits that store
-    status.epoch = state->epoch;
   }
   for (const ReadSource& source : sources_) {
     const Health health = source.health ? Health::healthy : Health::unhealthy;

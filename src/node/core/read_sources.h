@@ -6,11 +6,9 @@
 #include <vector>
 
 #include "godwit/operations.h"
-#include "group/member.h"
 #include "node/config/group_config.h"
-#include "node/log_core/log_source.h"
-#include "primary/routing/hedged_read.h"
-#include "replica/trust/marker_note.h"
+#include "node/core/hedged_read.h"
+#include "node/core/source_log.h"
 #include "world/condition.h"
 #include "world/signal.h"
 
@@ -21,14 +19,14 @@ struct ReadSource {
   std::string name;
   std::string region;
   std::unique_ptr<Store> store;
-  std::optional<replica::MarkerContents> marker = {};  ///< as last read; only of this group
-  Result<void> health = {};  ///< the last failure, until a health check succeeds
+  std::optional<log::Marker> marker = {};  ///< as last read; only of this group
+  Result<void> health = {};                ///< the last failure, until a health check succeeds
   MovingAverage read_time = {};
-  std::unique_ptr<log::ReadOnlyReplica> log = {};  ///< null unless the store has had a log
+  std::unique_ptr<log::ReadOnlyReplica> log = {};  ///< null until a marker has been read
   std::optional<LogFacts> facts = {};              ///< absent until `log` has been read
 };
 
-/// Learns the roles of a group's stores from their markers, and orders the stores for each read.
+/// Learns the roles of a group's stores from their logs, and orders the stores for each read.
 /// Never writes. Thread safety: engine thread only.
 class ReadSources {
  public:
@@ -50,8 +48,8 @@ class ReadSources {
   [[nodiscard]] Result<Order> order(const ReadOptions& options);
   [[nodiscard]] bool is_primary(const ReadSource& source) const;
   /// Checks that `source` has had a full copy and has not been emptied, so that the absence of a
-  /// key has a meaning. Costs one request. Errors: unavailable; those of the store.
-  [[nodiscard]] Task<void> check_complete(const Context& context, ReadSource& source);
+  /// key has a meaning. Errors: unavailable; corrupted.
+  [[nodiscard]] Result<void> check_complete(ReadSource& source) const;
   /// Moves `source` to the end of each order until its next health check succeeds.
   void report_failure(ReadSource& source, const Error& error);
 
@@ -64,27 +62,25 @@ class ReadSources {
 
   [[nodiscard]] const std::string& group() const { return group_; }
   [[nodiscard]] GroupStatus status() const;
-  [[nodiscard]] primary::HedgeCounts& hedges() { return hedges_; }
+  [[nodiscard]] HedgeCounts& hedges() { return hedges_; }
 
  private:
   [[nodiscard]] Task<void> read_marker(const Context& context, ReadSource& source);
   [[nodiscard]] asio::awaitable<void> check_health(const Context& context, ReadSource& source);
   [[nodiscard]] asio::awaitable<void> check_first(Context context, ReadSource& source);
   [[nodiscard]] asio::awaitable<void> watch(Context context, ReadSource& source);
-  [[nodiscard]] const GroupState* newest_state() const;
   [[nodiscard]] const LogFacts* newest_facts() const;
   [[nodiscard]] Standing standing_of(const ReadSource& source) const;
 
   World& world_;
   const GroupConfig& config_;
   LogSink& log_;
-  const bool reads_logs_;
   std::optional<MeshReader> mesh_;
   std::deque<ReadSource> sources_;
   std::string group_;        ///< from the first marker that was read
   Result<void> same_group_;  ///< fails once a marker has named another group
   std::size_t turn_ = 0;     ///< for round-robin among the targets
-  primary::HedgeCounts hedges_;
+  HedgeCounts hedges_;
   std::size_t unchecked_ = 0;  ///< stores whose first check has not ended
   ConditionVariable checked_;
   ConditionVariable failed_;

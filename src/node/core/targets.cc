@@ -1,143 +1,229 @@
-#include <fmt/format.h>
+#include "node/core/targets.h"
 
-#include <utility>
+#include <fmt/core.h>
 
-#include "node/core/core.h"
-#include "node/core/settings.h"
+#include "kv/patience.h"
+#include "node/core/stored_group.h"
+#include "objects/public_access.h"
+#include "store/apart.h"
 
 namespace godwit::node {
 namespace {
 
-/// Returns the number of writes of `target` that no other complete and available store holds.
-asio::awaitable<std::uint64_t> writes_only_at(const Context& context,
-                                              const group::ReplicaSet& replicas,
-                                              const replica::Peer& target) {
-  const catalog::VersionVector own = target.self().clock;
-  catalog::VersionVector elsewhere;
-  const std::vector<replica::Peer*> peers = replicas.peers();
-  for (replica::Peer* const peer : peers) {
-    if (peer == &target || replicas.is_unavailable(*peer) ||
-        group::sync_progress_of(replicas, *peer))
-      continue;
-    // Ask, because the peer's last report can be older than the writes that it has sent here.
-    const Context limited = context.with_timeout(replicas.options().health_check_timeout);
-    const auto feed = co_await peer->read_feed(limited, catalog::kEndOfFeed, 1);
-    if (feed) elsewhere.join(feed->clock);
-  }
-  co_return elsewhere.lacks_of(own);
-}
-
-/// Fails if the group has used the name of `target` with other settings. The group keeps a removed
-/// store open, and would ignore the new settings.
-Result<void> check_unchanged(Core& core, const StoreConfig& target, const Member& wanted) {
-  const auto used = core.used_stores.find(target.name);
-  if (used == core.used_stores.end()) return {};
-  GODWIT_TRY(const Member before, member_of(used->second));
-  const bool keeps_region = target.region.empty() || target.region == used->second.region;
-  if (before.spec.to_url() == wanted.spec.to_url() && before.spec.secrets == wanted.spec.secrets &&
-      before.catalog == wanted.catalog && keeps_region)
-    return {};
-  return fail(Error(Code::precondition_failed,
-                    fmt::format("'{}' was previously used with another URL, region, catalog or "
-                                "credentials",
-                                target.name))
-                  .with_hint("choose another name, or add the target to the config and restart"));
-}
-
-class CoreTargets final : public Targets {
+class LogTargets final : public Targets {
  public:
-  explicit CoreTargets(Core& core) : core_(core) {}
+  using Name = const std::string&;
 
-  Task<void> pause(const Context& context, const std::string& target) override {
-    if (core_.with_primary == nullptr) return core_.stores->pause(target);
-    return core_.with_primary->pause_target(context, target);
-  }
-  Task<void> resume(const Context& context, const std::string& target) override {
-    if (core_.with_primary == nullptr) return core_.stores->resume(target);
-    return core_.with_primary->resume_target(context, target);
-  }
-  Result<void> set_workers(const std::string& target, std::size_t count) override {
-    return core_.stores->set_workers(target, count);
-  }
-  Result<void> set_remote(const GroupConfig& config) override {
-    return core_.membership->change_to(config);
-  }
+  LogTargets(log::PrimaryGroup& group, LogStores& opener, const GroupConfig& config,
+             const NodesSetup* nodes)
+      : group_(group), stores_(group.stores()), opener_(opener), config_(config), nodes_(nodes) {}
 
-  Result<void> set_reads_suspended(const std::string& target, bool is_suspended) override {
-    GODWIT_TRY(group::Member* const member, core_.stores->replicas().find(target));
-    member->reads_suspended = is_suspended;
+  Task<void> pause(const Context& context, Name target) override {
+    return stores_.pause_target(context, target, true);
+  }
+  Task<void> resume(const Context& context, Name target) override {
+    return stores_.pause_target(context, target, false);
+  }
+  Result<void> set_workers(Name target, std::size_t count) override {
+    GODWIT_TRY(log::Member* const member, stores_.find(target));
+    log::MemberOptions options = member->options();
+    options.workers = count;
+    member->set_limits(options);
     return {};
-  }
-  Task<void> add(const Context& context, const StoreConfig& target) override {
-    GODWIT_CO_TRY(const Member member, member_of(target));
-    GODWIT_CO_CHECK(co_await core_.opener.check_location(member));
-    const Result<void> unchanged = check_unchanged(core_, target, member);
-    const bool is_member = core_.stores->replicas().find(target.name).has_value();
-    if (!is_member) GODWIT_CO_CHECK(unchanged);
-    if (is_member && unchanged && core_.membership->keep(target.name)) co_return Result<void>();
-    GODWIT_CO_TRY(auto store, core_.opener.open(member));
-    const group::GroupOptions& options = core_.stores->options();
-    core_.catalogs.place(
-        home_of(core_.world, options.data_dir, options.group, member, core_.hosting));
-    group::ReplicaStore replica{target.name, target.region, std::move(store)};
-    GODWIT_CO_CHECK(
-        co_await core_.primary_role().add_target(context, std::move(replica), role_of(target)));
-    core_.used_stores.try_emplace(target.name, target);
-    core_.links->set_setting(read_replica_setting(target.name),
-                             fmt::to_string(target.is_read_replica));
-    GODWIT_CO_TRY(const group::Member* const added, core_.stores->replicas().find(target.name));
-    co_await core_.opener.try_create(context, member, added->replica->store());
-    co_return Result<void>();
-  }
-  Task<void> remove(const Context& context, const std::string& target) override {
-    return core_.primary_role().remove_target(context, target);
-  }
-  Result<void> retire(const std::string& target) override {
-    return core_.membership->retire(target);
-  }
-
-  Result<void> check_successor(const std::string& target,
-                               const std::string& successor) const override {
-    const group::ReplicaSet& replicas = core_.stores->replicas();
-    GODWIT_CHECK(replicas.pair_of(target));
-    if (!replicas.find(successor) || replicas.roster().of(successor).is_leaving) return {};
-    return fail(Code::invalid_argument, fmt::format("'{}' is already in the group", successor));
-  }
-  Task<std::uint64_t> check_replaceable(const Context& context,
-                                        const std::string& target) override {
-    const group::ReplicaSet& replicas = core_.stores->replicas();
-    GODWIT_CO_TRY(const group::Member* const member, replicas.find(target));
-    const std::uint64_t writes = co_await writes_only_at(context, replicas, *member->replica);
-    if (target == core_.primary_role().primary()) {
-      co_return fail(
-          Error(Code::not_found, fmt::format("'{}' is the primary, not a target", target))
-              .with_hint("run `godwit failover` or `godwit switchover` first"));
-    }
-    const bool is_lost =
-        member->health.health() == Health::unhealthy || member->replica->readiness().lacks_objects;
-    if (writes == 0 || is_lost) co_return writes;
-    co_return fail(
-        Error(Code::precondition_failed,
-              fmt::format("'{}' works, and no other available store holds {} of its writes", target,
-                          writes))
-            .with_hint("make the other stores available, and wait until they have caught up"));
-  }
-  Task<std::uint64_t> replace(const Context& context, const std::string& target) override {
-    GODWIT_CO_TRY(const std::uint64_t abandoned, co_await check_replaceable(context, target));
-    GODWIT_CO_TRY(group::Member* const member, core_.stores->replicas().find(target));
-    GODWIT_CO_CHECK(co_await core_.stores->replace_store(*member));
-    co_return abandoned;
   }
   void set_role(const StoreConfig& target) override {
-    core_.stores->replicas().set_role(target.name, role_of(target));
+    if (const auto member = stores_.find(target.name))
+      (*member)->set_limits(member_options_of(config_, target));
+  }
+  Result<void> set_reads_suspended(Name target, bool is_suspended) override {
+    GODWIT_TRY(log::Member* const member, stores_.find_target(target));
+    member->set_serves_reads(!is_suspended);
+    return {};
+  }
+
+  Result<void> set_remote(const GroupConfig& config) override {
+    if (nodes_ == nullptr && config.remote_stores().empty()) return {};
+    if (nodes_ != nullptr) return reconfigure(config);
+    return fail(Error(Code::unsupported, "a group gets its first other node only at a start")
+                    .with_hint("restart this node"));
+  }
+  Task<void> add(const Context& context, const StoreConfig& target) override {
+    GODWIT_CO_CHECK(check_new(target.name));
+    if (nodes_ == nullptr && local_set().keep(target.name)) co_return Result<void>();
+    if (!stores_.find(target.name)) {
+      GODWIT_CO_TRY(log::ReplicaSet::Setup store, co_await opener_.add(context, target));
+      group_.prepare(store.options);
+      if (nodes_ == nullptr) co_return co_await local_set().add(context, store);
+      GODWIT_CO_CHECK(co_await node_set().add(context, store));
+    }
+    GroupConfig wanted = config_;
+    wanted.stores.push_back(target);
+    co_return reconfigure(std::move(wanted));
+  }
+  Task<void> remove(const Context& context, Name target) override {
+    if (nodes_ == nullptr) co_return co_await local_set().remove(context, target);
+    co_return fail(Error(Code::precondition_failed, "the group has several nodes")
+                       .with_hint("edit the config on all nodes, and reload"));
+  }
+  Result<void> retire(Name target) override {
+    if (nodes_ == nullptr) return local_set().retire(target);
+    GroupConfig wanted = config_;
+    std::erase_if(wanted.stores, [&](const StoreConfig& store) { return store.name == target; });
+    return reconfigure(std::move(wanted));
+  }
+  Result<void> check_successor(Name target, Name successor) const override {
+    GODWIT_CHECK(stores_.find_target(target));
+    return check_new(successor);
+  }
+  Task<std::uint64_t> check_replaceable(const Context& context, Name target) override {
+    return stores_.check_replaceable(context, target);
+  }
+  Task<std::uint64_t> replace(const Context& context, Name target) override {
+    return stores_.replace(context, target);
   }
 
  private:
-  Core& core_;
+  log::LocalSet& local_set() const { return dynamic_cast<log::LocalSet&>(stores_); }
+  log::NodeSet& node_set() const { return dynamic_cast<log::NodeSet&>(stores_); }
+  Result<void> reconfigure(GroupConfig wanted) {
+    GODWIT_TRY(log::Cluster cluster, cluster_of(wanted, *nodes_));
+    GODWIT_CHECK(node_set().reconfigure(std::move(cluster.config)));
+    config_ = std::move(wanted);
+    return {};
+  }
+  Result<void> check_new(Name store) const {
+    const Result<log::Member*> member = stores_.find(store);
+    if (!member || (*member)->is_leaving) return {};
+    return fail(Code::invalid_argument, fmt::format("'{}' is already in the group", store));
+  }
+
+  log::PrimaryGroup& group_;
+  log::ReplicaSet& stores_;
+  LogStores& opener_;
+  GroupConfig config_;  ///< With several nodes, this copy has the present stores.
+  const NodesSetup* const nodes_;
 };
 
 }  // namespace
 
-std::unique_ptr<Targets> targets_of(Core& core) { return std::make_unique<CoreTargets>(core); }
+log::MemberOptions member_options_of(const GroupConfig& config, const StoreConfig& store) {
+  // A library's user chooses a policy in order to write in several regions.
+  const bool has_policy = !config.sheds_overload && config.conflict_resolution &&
+                          config.conflict_resolution != ConflictPolicy::primary_wins;
+  const bool submits_changes =
+      has_policy || (config.detection.others_write && store.name == config.configured_primary);
+  return {
+      .replica = {.group = config.name,
+                  .store = store.name,
+                  .region = store.region,
+                  .installer = {.late_write_window = config.late_write_window,
+                                .submits_changes =
+                                    submits_changes && config.topology == Topology::primary_replica,
+                                .retries = std::make_shared<log::InstallRetries>(
+                                    store.max_retry_attempts, store.retry_delay,
+                                    store.max_retry_delay)}},
+      .is_read_replica = store.is_read_replica,
+      .priority = store.priority,
+      .workers = store.workers,
+      .sync_timeout = store.sync_timeout > Duration() ? store.sync_timeout : std::chrono::days(365),
+      .check_interval = config.health_check_interval,
+      .check_timeout = config.health_check_timeout,
+      .bandwidth = transfer::BandwidthTimetable::parse(store.bandwidth)
+                       .value_or(transfer::BandwidthTimetable()),
+      .tighten_bucket = objects::without_revoked_access,
+      .node = store.node.empty() && !config.remote_stores().empty() ? "here" : store.node};
+}
+
+log::GroupOptions group_options_of(const GroupConfig& config) {
+  const bool keeps_losers = config.conflict_resolution == ConflictPolicy::manual;
+  return {.stores = {},
+          .region = config.region,
+          .detection = config.detection,
+          // Only a daemon sheds overload.
+          .waits_for_installs = !config.sheds_overload || config.detection.others_write,
+          .keep_versions = config.keep_versions,
+          .review_retention = keeps_losers ? Duration() : config.conflict_retention};
+}
+
+Task<std::vector<log::ReplicaSet::Setup>> LogStores::open_local(const Context& context,
+                                                                std::vector<StoreConfig> stores) {
+  std::erase_if(stores, [](const StoreConfig& store) { return !store.node.empty(); });
+  std::vector<OpenStore> opened;
+  for (const StoreConfig& store : stores) {
+    GODWIT_CO_TRY(OpenStore next,
+                  co_await open_store(context, store, LogGroupSetup::Occasion::start));
+    for (std::size_t i = 0; i < opened.size(); ++i) {
+      if (Result<void> apart = check_apart(next.store.identity(), opened[i].store.identity());
+          !apart)
+        co_return fail(std::move(apart).error().with_context(
+            fmt::format("'{}' and '{}'", stores[i].name, store.name)));
+    }
+    opened.push_back(std::move(next));
+  }
+  std::vector<log::ReplicaSet::Setup> setups;
+  for (std::size_t i = 0; i < opened.size(); ++i) {
+    GODWIT_CO_TRY(log::ReplicaSet::Setup setup, co_await add_catalog(stores[i], opened[i]));
+    setups.push_back(std::move(setup));
+  }
+  co_return setups;
+}
+
+Task<log::ReplicaSet::Setup> LogStores::add(const Context& context, const StoreConfig& store) {
+  GODWIT_CO_TRY(const OpenStore opened,
+                co_await open_store(context, store, LogGroupSetup::Occasion::addition));
+  co_return co_await add_catalog(store, opened);
+}
+
+Task<LogStores::OpenStore> LogStores::open_store(const Context& context, const StoreConfig& store,
+                                                 LogGroupSetup::Occasion occasion) {
+  GODWIT_CO_TRY(LogGroupSetup::Member member, co_await setup_.open_store(context, store, occasion));
+  co_return OpenStore{*stores_.emplace_back(std::move(member.store)), member.catalog_directory};
+}
+
+Task<log::ReplicaSet::Setup> LogStores::add_catalog(const StoreConfig& store,
+                                                    const OpenStore& member) {
+  Store& opened = member.store;
+  std::unique_ptr<kv::Database>& database = databases_[member.catalog_directory];
+  if (!database) {
+    const auto open_catalog = [&] { return setup_.engine.open(member.catalog_directory, {}); };
+    GODWIT_CO_TRY(database, co_await run_blocking(world_, open_catalog));
+    if (database->is_remote())
+      database = kv::with_patience(std::move(database), config_.health_check_timeout);
+  }
+  log::MemberOptions options = member_options_of(config_, store);
+  options.replica.max_inline_size = setup_.tuning.max_inline_size;
+  options.replica.segments_per_checkpoint = setup_.tuning.segments_per_checkpoint;
+  options.replica.stored_group = stored_group_;
+  options.replica.reserve_size = setup_.tuning.reserve_size;
+  // A service checks its own disks, and may bill every byte that is read.
+  const Duration scrub_interval = std::chrono::days(opened.capabilities().no_late_writes ? 30 : 0);
+  options.scrub_interval = config_.scrub_interval.value_or(scrub_interval);
+  co_return log::ReplicaSet::Setup{opened, *database, std::move(options)};
+}
+
+Task<void> LogStores::recall_names(const Context& context,
+                                   std::span<log::ReplicaSet::Setup> stores) {
+  GODWIT_CO_TRY(stored_group_, co_await recall_stored_group(context, stores));
+  if (stored_group_.empty()) co_return Result<void>();
+  setup_.log.write(LogLevel::info, "continuing a group that another program has named",
+                   {{"stored_name", stored_group_}});
+  for (log::ReplicaSet::Setup& store : stores) store.options.replica.stored_group = stored_group_;
+  co_return Result<void>();
+}
+
+Task<void> LogStores::close() {
+  co_await run_blocking(world_, [this] { return std::exchange(databases_, {}).size(); });
+  Result<void> closed;
+  for (const std::unique_ptr<Store>& store : stores_) {
+    Result<void> own = co_await store->close();
+    if (closed) closed = std::move(own);
+  }
+  co_return closed;
+}
+
+std::unique_ptr<Targets> targets_of(log::PrimaryGroup& group, LogStores& stores,
+                                    const GroupConfig& config, const NodesSetup* nodes) {
+  return std::make_unique<LogTargets>(group, stores, config, nodes);
+}
 
 }  // namespace godwit::node

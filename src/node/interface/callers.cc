@@ -4,7 +4,7 @@
 
 #include "base/bytes.h"
 #include "base/crc.h"
-#include "catalog/key_kind.h"
+#include "replica/format/key_kind.h"
 
 namespace godwit::node {
 
@@ -20,7 +20,7 @@ void OwnKeys::add(std::string_view key) {
 
 bool OwnKeys::contains(std::string_view key) const {
   return has_all ||
-         std::ranges::binary_search(checksums, crc32c(as_bytes(catalog::client_key_of(key))));
+         std::ranges::binary_search(checksums, crc32c(as_bytes(replica::client_key_of(key))));
 }
 
 }  // namespace godwit::node

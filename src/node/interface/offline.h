@@ -38,11 +38,8 @@ struct Inventory {
   std::vector<std::string> keys;  ///< the IDs of the access keys that the cluster secret decrypts
   std::size_t accepted = 0;       ///< the keys, policies and ACLs that match the cluster secret
   std::vector<std::string> rejected;
-  std::size_t holes = 0;    ///< the records of holes, including any that have just been filled
-  std::uint32_t epoch = 0;  ///< the latest epoch in which one of the records was written
-  /// The cut that the store records, or the oldest among its shards. See TargetStatus::last_cut.
-  std::optional<WallTime> last_cut;
-  bool is_torn = false;  ///< see TargetStatus::is_torn
+  /// The time of the store's last complete write, or the oldest such time among its shards.
+  std::optional<WallTime> recovery_point;
 };
 
 /// Returns the inventory of all shards of the store whose marker has `names`.
@@ -59,22 +56,12 @@ struct Inventory {
 [[nodiscard]] Result<void> restore_vault(const std::vector<StoreSpec>& stores,
                                          const std::string& ca_file);
 
-/// The stores with which a single node is about to open a group.
-struct Lineup {
-  std::string data_dir;  ///< of the group
-  std::string group;
-  std::vector<std::string> stores;
-  std::string successor;  ///< a store that holds the group's data; empty if there is none
-};
+/// Returns true if a catalog of `config` cannot be opened, as when another process has it open.
+[[nodiscard]] bool is_in_use(const GroupConfig& config);
 
-/// Records a forced failover to the successor if the group's primary is not among the stores.
-/// Returns the name of that former primary, "" if the primary stays, or nullopt if the group's
-/// state cannot be opened, as when another process has it open. Errors: precondition_failed without
-/// a successor; those of the coordinator.
-[[nodiscard]] Result<std::optional<std::string>> replace_absent_primary(const Lineup& lineup);
-
-/// Makes a group that has no state yet begin in `epoch`, with the successor as its primary.
-/// Errors: those of the coordinator.
-[[nodiscard]] Result<void> begin_in_epoch(const Lineup& lineup, std::uint32_t epoch);
+/// Gives the group in `data_dir`, which has no state yet, the primary `store`. The epoch is later
+/// than any epoch that a lost deployment of the group has had. Errors: those of the coordinator.
+[[nodiscard]] Result<void> begin_later_epoch(const std::string& data_dir, const std::string& group,
+                                             const std::string& store);
 
 }  // namespace godwit::node

@@ -205,8 +205,6 @@ class OpenGroup {
   [[nodiscard]] virtual FailureLog& failures() = 0;
 
   virtual void set_alerts(const AlertLimits& alerts) = 0;
-  /// Declares that the next process may start with an empty `data_dir`. Call before any write.
-  virtual void expect_loss_of_data_dir() = 0;
   /// Stops all work, and closes the stores. REQUIRES: Shutdown::finish has ended.
   [[nodiscard]] virtual Task<void> close() = 0;
 };

@@ -66,7 +66,6 @@ class ReadOnlyStore {
   [[nodiscard]] Task<T> read_first(const Context& context, const Order& order,
                                    const ReadOptions& options, Read read);
   [[nodiscard]] Task<Found> find(const Context& context, const Order& order, Request& request);
-  [[nodiscard]] Task<Found> find_at(const Context& context, ReadSource& source, Request& request);
   [[nodiscard]] Task<Found> find_in_logs(const Context& context, Order stores, std::size_t quorum,
                                          Request& request);
 

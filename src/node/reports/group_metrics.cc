@@ -98,9 +98,11 @@ const std::vector<TargetMetric>& target_metrics() {
        "Age of the oldest acknowledged write missing from the target; 0 if none, absent if "
        "unknown.",
        [](T t) { return t.is_known ? seconds(t.lag) : kUnknown; }},
-      {"godwit_last_cut_timestamp_seconds", Kind::gauge,
-       "Unix time of the newest change in the target's last complete cut; absent without a cut.",
-       [](T t) { return t.last_cut ? seconds(t.last_cut->time_since_epoch()) : kUnknown; }},
+      {"godwit_recovery_point_timestamp_seconds", Kind::gauge,
+       "Unix time of the target's recovery point; absent while syncing, or with all commits.",
+       [](T t) {
+         return t.recovery_point ? seconds(t.recovery_point->time_since_epoch()) : kUnknown;
+       }},
       {"godwit_queue_tasks", Kind::gauge,
        "Writes queued or in flight for the target; absent if unknown.",
        [](T t) { return t.is_known ? double(t.tasks) : kUnknown; }},

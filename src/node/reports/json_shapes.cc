@@ -48,13 +48,9 @@ Shape shape_of(const TargetStatus& target) {
        {"writes_at_risk", or_null(target.writes_at_risk),
         "acknowledged writes that a failover to the target could lose; null: unknown, or no "
         "primary"},
-       {"last_cut", target.last_cut,
-        "time of the newest change in the last complete cut, on which a failover would land; "
-        "absent: the target does not follow cuts, or has none"},
-       {"torn", only_if(target.is_torn, true),
-        "the store was full, and has applied deletes ahead of their cut"},
-       {"voided_cuts", only_if(target.voided_cuts > 0, target.voided_cuts),
-        "cuts abandoned since the last complete cut"},
+       {"recovery_point", target.recovery_point,
+        "time of the last write in the state on which a failover would land; absent: commits "
+        "wait for the target, or it has no write"},
        {"dead_letters", target.dead_letters},
        {"holes", target.holes, "dead letters whose objects the target lists but lacks"},
        {"replicated", target.counts.replicated},
@@ -414,7 +410,6 @@ Shape shape_of(const ReviewItem& item) {
            {"written", item.written, "when the affected version was written"},
            {"since", item.since, "when the item was added to the list"},
            {"tries", item.tries, "for a dead letter, the failed attempts"},
-           {"next_try", item.next_try, "time of the next automatic retry, if any"},
            {"operation", only_if(item.kind == ReviewKind::set_aside, item.operation),
             "for a set-aside write: put, delete, or other for a change that can only be dropped"},
            {"superseded", only_if(item.kind == ReviewKind::set_aside, item.is_superseded),
@@ -446,23 +441,20 @@ Shape shape_of(const RestoreStep& step) {
 }
 
 Shape shape_of(const MoveReport& report, const MoveOptions& options) {
-  return {"Moved",
-          {{"from", report.from},
-           {"to", report.to},
-           {"epoch", report.epoch},
-           {"kind", report.kind},
-           {"lacking", report.lacking, "writes that the new primary is missing"},
-           {"backfilled", report.backfilled,
-            "missing writes that the new primary copies from other stores"},
-           {"at_risk", report.at_risk},
-           {"exact", report.exact, "false: more writes may be at risk"},
-           {"sync", report.sync, "present if the new primary has no complete copy"},
-           {"last_cut", report.last_cut, "time of the cut on which a failover lands, if any"},
-           {"torn", only_if(report.is_torn, true),
-            "the new primary holds a state that the old primary never had"},
-           {"write_pause_ms", only_if(report.write_pause > Duration(), report.write_pause),
-            "the longest time for which the existing buckets refuse writes afterwards"},
-           {"dry_run", options.dry_run}}};
+  return {
+      "Moved",
+      {{"from", report.from},
+       {"to", report.to},
+       {"epoch", report.epoch},
+       {"kind", report.kind},
+       {"lacking", report.lacking, "writes that the new primary is missing"},
+       {"at_risk", report.at_risk},
+       {"exact", report.exact, "false: more writes may be at risk"},
+       {"sync", report.sync, "present if the new primary has no complete copy"},
+       {"recovery_point", report.recovery_point, "time of the last write that a failover keeps"},
+       {"write_pause_ms", only_if(report.write_pause > Duration(), report.write_pause),
+        "the longest time for which the existing buckets refuse writes afterwards"},
+       {"dry_run", options.dry_run}}};
 }
 
 Shape shape_of(const RestoreReport& report, const RestoreOptions& options) {

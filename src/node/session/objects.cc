@@ -25,7 +25,7 @@ Head take_head(group::ReadResult& read) {
 }  // namespace
 
 Result<void> check_readable(const std::string& key) {
-  const catalog::KeyKind& kind = catalog::kind_of(key);
+  const replica::KeyKind& kind = replica::kind_of(key);
   return kind.is_addressable && !kind.is_user_data ? check_user_key(key) : Result<void>();
 }
 

@@ -15,6 +15,13 @@
 /// the database, and the last commit that this node made there.
 namespace godwit::node {
 
+/// Returns the place of a store's catalog in `data_dir`.
+[[nodiscard]] inline std::string catalog_directory(const std::string& data_dir,
+                                                   const std::string& group,
+                                                   const std::string& store) {
+  return data_dir + "/catalog-" + group + "-" + store;
+}
+
 /// The configured place of one store's catalog.
 struct CatalogHome {
   Disk& disk;

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "catalog/key_kind.h"
+#include "replica/format/key_kind.h"
 #include "store/objects.h"
 
 namespace godwit::objects {
@@ -42,7 +42,7 @@ std::string_view PageQuery::common_prefix(std::string_view key) const {
 Task<ListPage> list_page(const Context& context, const OpenListing& open, const PageQuery& query) {
   ListPage page;
   // A group would list its system records, which clients must not see.
-  if (query.max_entries == 0 || !catalog::kind_of(query.prefix).is_user_data) co_return page;
+  if (query.max_entries == 0 || !replica::kind_of(query.prefix).is_user_data) co_return page;
   // Stores support the delimiter '/' natively.
   const bool is_by_level = query.delimiter == "/";
   const std::size_t max_page_size = std::min(query.max_entries + 1, kMaxPageSize);

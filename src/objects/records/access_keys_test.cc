@@ -6,11 +6,11 @@
 namespace godwit::objects {
 namespace {
 
-class RevokedGrants : public group::PrimaryReplicaTest {
+class RevokedGrants : public test::PrimaryGroupTest {
  protected:
   void SetUp() override {
     open();
-    groups_.emplace("g", Group{.replicas = group_.get(), .context = context_, .has_primary = true});
+    groups_.emplace("g", Group{.replicas = group_, .context = context_, .has_primary = true});
     keys_.emplace(world_, s3_config_, groups_);
     ASSERT_TRUE(run(keys_->create("app", "")));
     ASSERT_TRUE(run(keys_->allow("app", {"data", {Right::read, Right::write}})));

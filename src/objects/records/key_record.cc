@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/text.h"
-#include "catalog/key_kind.h"
+#include "replica/format/key_kind.h"
 #include "world/secret.h"
 
 namespace godwit::objects {
@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::size_t kGrantIdSize = 8;  ///< in bytes
 constexpr std::string_view kRevocationPrefix =
-    catalog::kRevocationKeys.substr(catalog::kRevocationKeys.rfind('/') + 1);
+    replica::kRevocationKeys.substr(replica::kRevocationKeys.rfind('/') + 1);
 
 std::string key_label(const KeyRecord& record) {
   return fmt::format("access key {} {}", record.id, record.grant_id);

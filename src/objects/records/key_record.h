@@ -12,7 +12,7 @@
 ///
 /// A key, and each right that is given to it, is a *grant* with a random ID. A change that ends
 /// grants first rewrites the key's record, which is its commit point. It then lists their IDs in a
-/// *revocation*, a separate record that stores always merge (catalog::is_add_only). A listed grant
+/// *revocation*, a separate record that stores always merge (replica::is_add_only). A listed grant
 /// is invalid in any record, so a revocation beats the edits that had not seen it:
 ///
 ///   epoch 1  A revokes the key with the grant ID 7, while B is unreachable.

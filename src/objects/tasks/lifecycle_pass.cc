@@ -137,22 +137,16 @@ void LifecyclePass::end_key(std::vector<Candidate>& candidates) {
 }
 
 /// Predicts the primary's refusal, so that a locked version costs no store request in each pass.
-Task<bool> LifecyclePass::is_locked(const Candidate& candidate) const {
-  const Object object{bucket_, bucket_.prefix + candidate.subject.key};
-  group::ReadResult listed;
-  listed.object.info.label = candidate.entry.object.label;
-  GODWIT_CO_TRY(const ObjectLock lock, co_await lock_of(object, listed));
-  co_return !replica::check_removable(lock, {}, bucket_.context.world().wall_now());
+bool LifecyclePass::is_locked(const Candidate& candidate) const {
+  const ObjectLock lock = replica::Label::parse(candidate.entry.object.label).lock;
+  return !replica::check_removable(lock, {}, bucket_.context.world().wall_now());
 }
 
 /// Deletes a candidate, unless its key has changed since the listing or its tags do not match.
 Task<void> LifecyclePass::expire(Candidate& candidate) {
   LifecycleSubject& subject = candidate.subject;
   const bool is_current = subject.kind == SubjectKind::current;
-  if (!is_current) {
-    GODWIT_CO_TRY(const bool has_lock, co_await is_locked(candidate));
-    if (has_lock) co_return Result<void>();
-  }
+  if (!is_current && is_locked(candidate)) co_return Result<void>();
   const Context context = bucket_.operation_context(subject.size.value_or(0));
   Object object{bucket_, bucket_.prefix + subject.key};
   Result<group::ReadResult> read = co_await object.head(context);

@@ -59,7 +59,7 @@ class LifecyclePass {
   void end_key(std::vector<Candidate>& candidates);
   [[nodiscard]] Task<void> try_expire(Candidate& candidate);
   [[nodiscard]] Task<void> expire(Candidate& candidate);
-  [[nodiscard]] Task<bool> is_locked(const Candidate& candidate) const;
+  [[nodiscard]] bool is_locked(const Candidate& candidate) const;
   [[nodiscard]] Task<void> confirm_rules();
   [[nodiscard]] std::optional<std::string> due_rule(const LifecycleSubject& subject) const;
 

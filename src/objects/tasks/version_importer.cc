@@ -52,18 +52,17 @@ bool is_same_version(const group::ReadResult& current, const s3::ListedVersion& 
          info.etag.ends_with(version.entry.etag) && info.modified <= version.entry.modified;
 }
 
-/// Writes the record that gives the current object, from the time `written`, its label.
-Task<void> put_label_record(const Object& object, HybridTime written, Label label) {
+/// Gives the current object its label, provided that it is still the version `current`.
+Task<void> set_label(const Object& object, const Version& current, Label label) {
   label.etag.clear();  // the object has the ETag
-  const replica::AttributeRecord record{
-      object.key, label.service_id, {{replica::kLabelMetadata, label.to_text()}}};
-  const std::string key = attribute_key(replica::Attribute::label, object.key, written);
-  const std::string value = record.encode();
-  ViewBody bytes(as_bytes(value));
-  const transfer::Incoming body{.body = &bytes, .size = value.size()};
   const Context context = object.bucket.operation_context();
-  const WriteParams options;
-  GODWIT_CO_CHECK(co_await object.bucket.put(context, key, body, options));
+  const WriteParams options{.expected = Expected{current}};
+  replica::Operation operation = replica::SetLabel{label.to_text()};
+  const auto set = co_await object.bucket.apply(context, object.key, std::move(operation), options);
+  // The next attempt finds the object that has replaced this one.
+  if (!set && set.error().code() == Code::precondition_failed)
+    co_return fail(Error(Code::unavailable, "the object was replaced during the import"));
+  GODWIT_CO_CHECK(set);
   co_return Result<void>();
 }
 
@@ -128,7 +127,7 @@ Task<void> VersionImporter::count_later(const Bucket& bucket, WallTime start) {
       const Context context = bucket.operation_context();
       const Result<ObjectInfo> info = co_await service_.head(context, name_, version);
       if (!info && info.error().retry() != Retry::never) co_return std::unexpected(info.error());
-      if (!info || info->metadata.user.contains(replica::kStampMetadata)) continue;
+      if (!info || info->metadata.user.contains(kBodyMetadata)) continue;
       const Object object{bucket, *key, version.id};
       GODWIT_CO_TRY(const auto known, co_await head_if_present(object));
       if (!known) ++losses_["other programs wrote them to the service after the first import"];
@@ -218,13 +217,12 @@ Task<void> VersionImporter::import_key(const Bucket& bucket, const KeyVersions& 
     const Label& label = labels[i];
     if (i == 0 && current && is_same_version(*current, versions[i])) {
       if (!current->object.info.label.empty()) continue;
-      GODWIT_CO_CHECK(co_await put_label_record(object, current->version.time, label));
+      GODWIT_CO_CHECK(co_await set_label(object, current->version, label));
     } else if (current && label.written() >= version_of(*current).written) {
       ++losses_["they are newer than the object that godwit holds as current"];
     } else {
       const Label& successor = i == 0 || label.is_marker ? label : labels[i - 1];
-      const HybridTime replaced = HybridTime::at(successor.service_date);
-      GODWIT_CO_CHECK(co_await copy_older(object, versions[i], label, replaced));
+      GODWIT_CO_CHECK(co_await copy_older(object, versions[i], label, successor.service_date));
     }
   }
   co_return Result<void>();
@@ -232,9 +230,8 @@ Task<void> VersionImporter::import_key(const Bucket& bucket, const KeyVersions& 
 
 /// Adds a version or a marker to the history of `object`.
 Task<void> VersionImporter::copy_older(const Object& object, const s3::ListedVersion& version,
-                                       const Label& label, HybridTime replaced) {
+                                       const Label& label, WallTime replaced) {
   const Bucket& bucket = object.bucket;
-  const Object older{bucket, replica::version_key(object.key, label.id)};
   const Context context = bucket.operation_context(version.entry.size);
   Result<GetResult> source = GetResult{.info = {}, .body = std::make_unique<MemoryBody>("")};
   if (!label.is_marker) source = co_await service_.get(context, name_, version);
@@ -246,10 +243,10 @@ Task<void> VersionImporter::copy_older(const Object& object, const s3::ListedVer
   }
   WriteParams options{.metadata = std::move(source->info.metadata)};
   options.metadata.storage_class.clear();  // a copy gets the default class of its own store
-  options.metadata.user[replica::kLabelMetadata] = label.to_text();
-  options.metadata.user[kVersionMetadata] = Version{.time = replaced, .region = {}}.to_text();
+  options.metadata.user.erase(kBodyMetadata);
+  options.imported = {label.to_text(), replaced};
   const transfer::Incoming body{.body = source->body.get(), .size = source->info.size};
-  const Result<Receipt> written = co_await bucket.put(context, older.key, body, options);
+  const Result<Receipt> written = co_await bucket.put(context, object.key, body, options);
   if (written) co_return Result<void>();
   if (written.error().code() != Code::invalid_argument) co_return std::unexpected(written.error());
   ++losses_["the primary rejects their copies: " + code_name_of(written.error())];

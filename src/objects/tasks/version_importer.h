@@ -45,7 +45,7 @@ class VersionImporter {
   [[nodiscard]] Task<void> walk(Visitor visit);
   [[nodiscard]] Task<void> import_key(const Bucket& bucket, const KeyVersions& versions);
   [[nodiscard]] Task<void> copy_older(const Object& object, const s3::ListedVersion& version,
-                                      const replica::Label& label, HybridTime replaced);
+                                      const replica::Label& label, WallTime replaced);
   /// Returns false, and counts a loss, if godwit cannot represent `versions[index]`.
   [[nodiscard]] bool admit(const KeyVersions& versions, std::size_t index);
 

@@ -9,12 +9,12 @@
 #include "base/integer.h"
 #include "base/packing.h"
 #include "base/text.h"
-#include "catalog/key_kind.h"
+#include "replica/format/key_kind.h"
 
 namespace godwit::replica {
 
 std::string bucket_key(std::string_view name) {
-  return fmt::format("{}{}/{}", catalog::kSystemKeys, kBucketFolder, name);
+  return fmt::format("{}{}/{}", kSystemKeys, kBucketFolder, name);
 }
 
 std::string new_bucket_record(std::uint32_t epoch, HybridTime time, const std::string& pointer) {
@@ -42,10 +42,6 @@ bool has_settings(std::string_view record) {
     fields.erase(own);
   // A limit of 0 is no limit.
   return std::ranges::any_of(fields, [](const auto& field) { return field.second != "0"; });
-}
-
-std::uint32_t epoch_of_incarnation(std::string_view incarnation) {
-  return parse_integer<std::uint32_t>(take_until(incarnation, '-')).value_or(0);
 }
 
 std::unexpected<Error> bucket_is_gone(Code code) {

@@ -30,9 +30,6 @@ inline constexpr const char* kPointerField = "points_to";
 /// Returns true if `record` has a setting, which only an owner or an operator can make.
 [[nodiscard]] bool has_settings(std::string_view record);
 
-/// Returns the epoch in which a bucket was created, or 0 for the incarnation "".
-[[nodiscard]] std::uint32_t epoch_of_incarnation(std::string_view incarnation);
-
 /// Returns the error for a write whose bucket has been deleted: not_found, or unavailable if the
 /// name belongs to a new bucket. The reason is bucket_deleted.
 [[nodiscard]] std::unexpected<Error> bucket_is_gone(Code code);

@@ -7,12 +7,9 @@
 
 namespace godwit::replica {
 
-/// The key of the marker: a numbered object that names its store and group, and reveals rollbacks.
+/// The key of the marker: the object that names its store and group.
 inline const std::string kMarkerKey = ".godwit/group";
 inline constexpr Bytes kMaxMarkerSize = 64 * kKiB;
-/// The remedy for a process that finds another writer of its stores.
-inline constexpr std::string_view kSecondWriterHint =
-    "one machine writes at a time: stop the other, `connect` to a daemon, or open `read_only`";
 
 /// The names in a marker.
 struct MarkerNames {

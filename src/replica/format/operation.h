@@ -6,24 +6,18 @@
 #include <variant>
 
 #include "base/result.h"
-#include "catalog/key_kind.h"
+#include "replica/format/key_kind.h"
 #include "replica/format/object_lock.h"
 
-namespace godwit::catalog {
-struct Dot;
-struct Entry;
-}  // namespace godwit::catalog
 namespace godwit::transfer {
 struct PrefetchedBody;
 }
 
 /// What a client's write does to its key. An operation travels unchanged from the object layer to
-/// the Writer of the store that executes it.
+/// the decision that makes its entry (replica/decide/decide.h).
 namespace godwit::replica {
 
-/// Writes an object. A put of a `version_key` adds an imported version or delete marker to the
-/// history, and leaves the client's key alone. Its metadata must hold the version's Label, and as
-/// kVersionMetadata the time at which the version was replaced.
+/// Writes an object, or with WriteParams::imported an older version or a delete marker.
 struct Put {
   transfer::PrefetchedBody* body = nullptr;  ///< must outlive the write
 };
@@ -49,6 +43,12 @@ struct SetLock {
   bool bypasses_governance = false;
 };
 
+/// Gives the current version the identity that it has in an adopted service (decision 67).
+/// Errors: not_found if the key has no current version.
+struct SetLabel {
+  std::string label;  ///< the text of a Label with a `service_id`
+};
+
 /// Creates the bucket whose folder is the key, such as "photos/". Needs a group with a primary.
 /// Errors: precondition_failed if the bucket exists.
 struct CreateBucket {
@@ -65,47 +65,13 @@ struct DeleteBucket {
   bool must_lack_settings = false;
 };
 
-// Only the primary itself creates the remaining operations, so they are never forwarded.
-
-/// Writes the state of the key, or of one older version, again in this epoch. Clients see no
-/// change.
-struct Rewrite {
-  std::string version = {};  ///< empty: the key itself
-};
-
-/// Deletes the rows that a committed operation has made invisible (versioned_write.h).
-struct Tidy {
-  std::string deleted = {};  ///< the ID of the version that the operation deleted, if any
-};
-
-/// Takes back the put `write`, which too few stores have accepted, by writing the key's `previous`
-/// state again. Errors: precondition_failed if the put has been replaced; Reason::hole if no
-/// reachable store has the previous data.
-struct Undo {
-  const catalog::Dot* write = nullptr;       ///< must outlive the write
-  const catalog::Entry* previous = nullptr;  ///< must outlive the write
-};
-
-/// Adds a lock that only a returning store holds to a version's lock, which is never weakened (see
-/// `tightened_lock`). Errors: not_found if there is no such version in a bucket with object lock;
-/// precondition_failed if the version's lock record is damaged.
-struct TightenLock {
-  std::string version;
-  ObjectLock lock;
-};
-
-using Operation = std::variant<Put, Delete, DeleteVersion, SetLock, CreateBucket, DeleteBucket,
-                               Rewrite, Tidy, Undo, TightenLock>;
+using Operation =
+    std::variant<Put, Delete, DeleteVersion, SetLock, SetLabel, CreateBucket, DeleteBucket>;
 
 /// Returns true if `operation` is one of `Kinds`.
 template <class... Kinds>
 [[nodiscard]] bool is_any(const Operation& operation) {
   return (std::holds_alternative<Kinds>(operation) || ...);
-}
-
-/// Returns true if the result of `operation` depends on the key's older versions or their locks.
-[[nodiscard]] inline bool needs_history(const Operation& operation) {
-  return is_any<DeleteVersion, SetLock, TightenLock>(operation);
 }
 
 template <class T>

@@ -34,14 +34,6 @@ std::string part_key(std::string_view id, const transfer::UploadedPart& part) {
   return fmt::format("{}{}.{:05}.{:x}", kPartKeys, id, part.number, part.token);
 }
 
-std::string part_list_key(const transfer::Uploaded& upload) {
-  return fmt::format("{}{}.list.{:x}", kPartKeys, upload.id, upload.token);
-}
-
-std::string part_list_name(const transfer::Uploaded& upload) {
-  return part_list_key(upload).substr(kPartKeys.size());
-}
-
 bool is_upload_state(std::string_view key) {
   return key.starts_with(kUploadRecords) || key.starts_with(kPartRecords) ||
          key.starts_with(kPartKeys);
@@ -69,8 +61,6 @@ std::string encode_upload(const UploadRecord& record) {
 
 std::string encode_part(const transfer::UploadedPart& part) { return pack(part, part.attributes); }
 
-std::string encode_part_list(const transfer::Uploaded& upload) { return pack(upload); }
-
 Result<UploadRecord> decode_upload(std::string_view text) {
   Unpacker packed(text);
   UploadRecord record{.key = {}, .metadata = unpack_metadata(packed)};
@@ -88,13 +78,6 @@ Result<transfer::UploadedPart> decode_part(std::string_view text) {
   transfer::UploadedPart part;
   if (!unpack_from(packed, part, part.attributes)) return damaged_upload();
   return part;
-}
-
-Result<transfer::Uploaded> decode_part_list(std::string_view text) {
-  Unpacker packed(text);
-  transfer::Uploaded upload;
-  if (!unpack_from(packed, upload)) return damaged_upload();
-  return upload;
 }
 
 }  // namespace godwit::replica

@@ -7,8 +7,8 @@
 #include "store/objects.h"
 #include "transfer/incoming.h"
 
-/// The state of clients' multipart uploads (decision 48). All of it consists of objects of the
-/// group, so it replicates and fails over by the usual rules (but see Applier::skips_uploads):
+/// The state of clients' multipart uploads (decision 48). All of it consists of rows of the log,
+/// so it replicates and fails over by the usual rules. Calls use these keys:
 ///
 ///   .godwit/system/uploads/ID        the UploadRecord
 ///   .godwit/system/parts/ID.NUMBER   a part's record, which names the part's current data
@@ -39,22 +39,17 @@ struct UploadRecord {
 [[nodiscard]] std::string upload_record_key(std::string_view id);
 [[nodiscard]] std::string part_record_key(std::string_view id, std::uint32_t number);
 [[nodiscard]] std::string part_key(std::string_view id, const transfer::UploadedPart& part);
-[[nodiscard]] std::string part_list_key(const transfer::Uploaded& upload);
-/// Returns the value of kPartListMetadata for the object that `upload` forms.
-[[nodiscard]] std::string part_list_name(const transfer::Uploaded& upload);
 /// Returns true for any of the keys above.
 [[nodiscard]] bool is_upload_state(std::string_view key);
 /// Returns the upload ID in any of the keys above.
 [[nodiscard]] std::string upload_id_in(std::string_view key);
-/// Returns the part number in the key of a part's record or data, or 0 for a part list.
+/// Returns the part number in the key of a part's record or data.
 [[nodiscard]] std::uint32_t part_number_in(std::string_view key);
 
 [[nodiscard]] std::string encode_upload(const UploadRecord& record);
 [[nodiscard]] std::string encode_part(const transfer::UploadedPart& part);
-[[nodiscard]] std::string encode_part_list(const transfer::Uploaded& upload);
 // Errors of the decoders: corrupted. Trailing data is ignored, so later releases can add fields.
 [[nodiscard]] Result<UploadRecord> decode_upload(std::string_view text);
 [[nodiscard]] Result<transfer::UploadedPart> decode_part(std::string_view text);
-[[nodiscard]] Result<transfer::Uploaded> decode_part_list(std::string_view text);
 
 }  // namespace godwit::replica

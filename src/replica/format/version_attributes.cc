@@ -6,19 +6,12 @@
 
 #include "base/checksum.h"
 #include "base/described.h"
-#include "replica/format/stamp.h"
+#include "store/object.h"
 
 namespace godwit::replica {
 
-std::string lock_records_of(std::string_view key) {
-  return fmt::format(".godwit/system/locks/{}-", to_hex(sha256(as_bytes(key))));
-}
-
 std::string attribute_key(Attribute attribute, std::string_view key, HybridTime written) {
-  if (attribute == Attribute::lock)
-    return fmt::format("{}{:016x}", lock_records_of(key), written.value);
-  const char* suffix = attribute == Attribute::acl ? ".acl" : "";
-  if (attribute == Attribute::label) suffix = ".label";
+  const char* const suffix = attribute == Attribute::acl ? ".acl" : "";
   return fmt::format("{}{}-{:016x}{}", kTagRecords, to_hex(sha256(as_bytes(key))), written.value,
                      suffix);
 }
@@ -33,7 +26,6 @@ Result<AttributeRecord> AttributeRecord::decode(std::string_view value) {
 }
 
 Task<Metadata> VersionAttributes::latest(Attribute attribute, Metadata stored) const {
-  GODWIT_ASSERT(attribute == Attribute::tags || attribute == Attribute::acl);
   GODWIT_CO_TRY(const auto value, co_await read(attribute_key(attribute, key, written)));
   if (!value) co_return stored;
   GODWIT_CO_TRY(AttributeRecord record, AttributeRecord::decode(*value));
@@ -47,8 +39,9 @@ Task<Metadata> VersionAttributes::latest(Attribute attribute, Metadata stored) c
 }
 
 Task<Metadata> VersionAttributes::for_copy(Metadata stored) const {
-  stored.user.erase(kAclMetadata);
-  return latest(Attribute::tags, without_stamp(std::move(stored)));
+  for (const char* const name : {kAclMetadata, kVersionMetadata, kAttributesMetadata})
+    stored.user.erase(name);
+  return latest(Attribute::tags, std::move(stored));
 }
 
 }  // namespace godwit::replica

@@ -12,15 +12,12 @@
 /// The attributes of a version that can change after its write. The write stores their first values
 /// with the object. A change is a system record, named after the key and the time of the write, so
 /// the change moves no data and never applies to a later object. Each attribute has its own record,
-/// so that a change of the tags cannot undo a concurrent change of the ACL or the lock.
+/// so that a change of the tags cannot undo a concurrent change of the ACL.
 namespace godwit::replica {
 
-/// `label` is the Label of an object that was current when its bucket was imported. The import must
-/// not rewrite that object, so the label cannot be part of its metadata.
-enum class Attribute : std::uint8_t { tags, acl, lock, label };
+enum class Attribute : std::uint8_t { tags, acl };
 
-/// The folder of the records of tags, ACLs and labels. VersionedWrite alone writes and deletes lock
-/// records.
+/// The folder of the records of tags and ACLs.
 inline constexpr std::string_view kTagRecords = ".godwit/system/tags/";
 /// The user metadata of an object that was written with a public ACL. Front ends hide it.
 inline constexpr const char* kAclMetadata = "godwit-acl";
@@ -29,14 +26,11 @@ inline constexpr const char* kAclMetadata = "godwit-acl";
 [[nodiscard]] std::string attribute_key(Attribute attribute, std::string_view key,
                                         HybridTime written);
 
-/// Returns the common prefix of the lock records of all versions of `key`.
-[[nodiscard]] std::string lock_records_of(std::string_view key);
-
-/// The value of a record of tags, of an ACL or of a label.
+/// The value of a record of tags or of an ACL.
 struct AttributeRecord {
   std::string key;
   std::string version_id;  ///< as clients see it
-  /// The tags, the entry `kAclMetadata` of a public object, or the entry `kLabelMetadata`.
+  /// The tags, or the entry `kAclMetadata` of a public object.
   std::map<std::string, std::string> fields;
 
   [[nodiscard]] std::string encode() const;
@@ -52,7 +46,6 @@ struct VersionAttributes {
   HybridTime written;
 
   /// Returns `stored`, the metadata of the version's object, with the latest value of `attribute`.
-  /// REQUIRES: `attribute` is `tags` or `acl`.
   [[nodiscard]] Task<Metadata> latest(Attribute attribute, Metadata stored) const;
   /// Returns the metadata for a new object with the version's data. Like the result of S3's
   /// CopyObject, that object has the latest tags, and is private.

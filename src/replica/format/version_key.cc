@@ -1,26 +1,13 @@
 #include "replica/format/version_key.h"
 
-#include <fmt/format.h>
-
 #include <charconv>
-
-#include "catalog/rules.h"
-#include "replica/format/version_id.h"
-#include "replica/format/versioning.h"
 
 namespace godwit::replica {
 namespace {
 
-using catalog::kBeforeVersionId;
-
 constexpr std::size_t kTimeDigits = 16;
 
 }  // namespace
-
-std::string version_id(const catalog::Version& version) {
-  if (!version.label().empty()) return Label::parse(version.label()).id;
-  return make_version_id(version.time, version.dot.replica);
-}
 
 std::string version_key(std::string_view key, std::string_view id) {
   return std::string(kVersionKeys).append(key).append(kBeforeVersionId).append(id);

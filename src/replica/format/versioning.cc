@@ -4,10 +4,9 @@
 
 #include <utility>
 
+#include "base/crc.h"
 #include "base/integer.h"
 #include "base/text.h"
-#include "catalog/rows.h"
-#include "replica/format/protection_record.h"
 #include "replica/format/version_key.h"
 
 namespace godwit::replica {
@@ -40,6 +39,15 @@ T number_in(std::string_view text, std::string_view name, T max) {
 }
 
 bool flag_in(std::string_view text, std::string_view name) { return field_in(text, name) == "1"; }
+
+/// Appends the field "crc", so that a truncated or altered record is recognized.
+std::string with_checksum(std::string_view fields) {
+  return fmt::format("{},crc={:08x}", fields, crc32c(as_bytes(fields)));
+}
+
+bool has_valid_checksum(std::string_view value) {
+  return value == with_checksum(value.substr(0, value.rfind(',')));
+}
 
 bool is_active(const Retention& retention, WallTime now) {
   return retention.mode != RetentionMode::none &&
@@ -93,9 +101,6 @@ std::string Label::to_text() const {
   add_number(text, "marker", is_marker);
   add_number(text, "latest", is_latest);
   if (!etag.contains(',')) add_field(text, "etag", etag);
-  add_field(text, "undeletes", deleted_marker);
-  add_number(text, "epoch", origin.epoch);
-  add_number(text, "replays", origin.time.value);
   add_field(text, "service", service_id);
   add_number(text, "date", service_date.time_since_epoch() / std::chrono::milliseconds(1));
   return text;
@@ -106,22 +111,14 @@ Label Label::parse(std::string_view text) {
   if (!is_version_id(found)) return {};
   constexpr std::int64_t kMaxDate = INT64_MAX / 1'000'000;  // a WallTime counts nanoseconds
   const std::string_view service_id = field_in(text, "service");
-  return {
-      .id = std::string(found),
-      .is_null = flag_in(text, "null"),
-      .is_marker = flag_in(text, "marker"),
-      .is_latest = flag_in(text, "latest"),
-      .etag = std::string(field_in(text, "etag")),
-      .lock = parse_lock(text),
-      .service_id = std::string(is_service_id(service_id) ? service_id : ""),
-      .service_date = WallTime(std::chrono::milliseconds(number_in(text, "date", kMaxDate))),
-      .deleted_marker = std::string(field_in(text, "undeletes")),
-      .origin = {number_in(text, "epoch", UINT32_MAX), {number_in(text, "replays", UINT64_MAX)}}};
-}
-
-Label Label::of(const catalog::Version& version) {
-  if (version.label().empty()) return {.id = version_id(version), .is_null = true};
-  return parse(version.label());
+  return {.id = std::string(found),
+          .is_null = flag_in(text, "null"),
+          .is_marker = flag_in(text, "marker"),
+          .is_latest = flag_in(text, "latest"),
+          .etag = std::string(field_in(text, "etag")),
+          .lock = parse_lock(text),
+          .service_id = std::string(is_service_id(service_id) ? service_id : ""),
+          .service_date = WallTime(std::chrono::milliseconds(number_in(text, "date", kMaxDate)))};
 }
 
 bool is_version_id(std::string_view id) {
@@ -201,7 +198,7 @@ std::string history_search(std::string_view key, std::string_view id) {
 }
 
 std::string policy_key(std::string_view prefix) {
-  const std::string folder = fmt::format("{}{}/", catalog::kSystemKeys, kPolicyFolder);
+  const std::string folder = fmt::format("{}{}/", kSystemKeys, kPolicyFolder);
   if (prefix.empty()) return folder + "group";
   return fmt::format("{}in-{}", folder, prefix.substr(0, prefix.size() - 1));
 }
@@ -209,7 +206,7 @@ std::string policy_key(std::string_view prefix) {
 std::vector<std::string> policy_keys_of(std::string_view key) {
   if (!kind_of(key).is_user_data) return {};
   std::vector<std::string> keys{policy_key("")};
-  const std::string_view segment = catalog::first_segment(key);
+  const std::string_view segment = first_segment(key);
   // The object "NAME/" stands for the bucket itself, and has no versions.
   const bool is_in_bucket = !segment.empty() && segment != key;
   if (is_in_bucket && segment.size() <= kMaxPolicyPrefix) keys.push_back(policy_key(segment));

@@ -7,46 +7,34 @@
 #include <string_view>
 #include <vector>
 
+#include "godwit/version.h"
 #include "replica/format/operation.h"
-#include "replica/format/origin.h"
 
 /// The values behind S3 versioning and object lock (docs/decisions/0051-versioning.md). Their text
-/// form is `name=value,...`, which fits in object metadata. Parsers ignore unknown names, and use
+/// form is `name=value,...`, as in ObjectInfo::label. Parsers ignore unknown names, and use
 /// the default for a malformed value. All functions are pure.
 namespace godwit::replica {
 
 /// The ID under which clients see a write that was made while versioning was not enabled.
 inline constexpr std::string_view kNullVersion = "null";
 
-/// The user metadata key that holds the ID of the write that created the object (see Stamp).
-inline constexpr const char* kStampMetadata = "godwit-write";
-/// The user metadata key that holds the version's Label.
-inline constexpr const char* kLabelMetadata = "godwit-label";
-
 [[nodiscard]] std::string lock_text(const ObjectLock& lock);
 [[nodiscard]] ObjectLock parse_lock(std::string_view text);
 
-/// The identity of a version in a versioned bucket. Unlike a write ID, the label stays with the
-/// version when it is copied into the history or back. Stored in catalog::Content and in the Stamp.
+/// The identity and the lock of a version in a versioned bucket.
 struct Label {
-  std::string id = {};  ///< see `version_id`; empty if the version has no label
+  std::string id = {};  ///< see `make_version_id`; empty if the version has no label
   bool is_null = false;
   bool is_marker = false;
   bool is_latest = false;  ///< set only in listings of versions
-  std::string etag = {};   ///< the original's ETag; set only in copies
-  ObjectLock lock = {};    ///< as of the write; see version_attributes.h for changes
+  std::string etag = {};   ///< the service's ETag; set only for an import
+  ObjectLock lock = {};
   /// The ID and the date that clients see if the version is imported from an adopted service
   /// (decision 67). `id` still orders the history. The ID is empty for all other versions.
   std::string service_id = {};
   WallTime service_date = {};
-  /// The ID of the marker whose deletion made this version current again, if any.
-  std::string deleted_marker = {};
-  /// The client's write that this version repeats. A copy has only the epoch, because `id` has the
-  /// time. Read this through `origin_of_version`.
-  Origin origin = {};
 
   [[nodiscard]] HybridTime written() const;
-  [[nodiscard]] bool is_replay() const { return origin.time.value != 0; }
   [[nodiscard]] bool is_imported() const { return !service_id.empty(); }
   /// Returns the ID that clients see.
   [[nodiscard]] std::string public_id() const;
@@ -60,16 +48,14 @@ struct Label {
   }
   [[nodiscard]] std::string to_text() const;
   [[nodiscard]] static Label parse(std::string_view text);
-  /// Returns the label of `version`. A version without a label is a null version.
-  [[nodiscard]] static Label of(const catalog::Version& version);
   bool operator==(const Label&) const = default;
 };
 
-/// Returns true if `id` has the form that `version_id` returns.
+/// Returns true if `id` has the form that `make_version_id` returns.
 [[nodiscard]] bool is_version_id(std::string_view id);
 
 /// Returns true if `id` can be a Label::service_id: "null", or 16 to 128 letters, digits and
-/// characters of "+-./=_" that differ from the form of `version_id`.
+/// characters of "+-./=_" that differ from that form.
 [[nodiscard]] bool is_service_id(std::string_view id);
 
 /// Returns the time in a version ID, or 0 if `id` is malformed.
@@ -120,7 +106,7 @@ inline constexpr std::size_t kMaxPolicyPrefix = 200;  ///< in bytes
 [[nodiscard]] std::vector<std::string> policy_keys_of(std::string_view key);
 
 /// A virtual folder. Listing it returns the current versions, older versions and delete markers of
-/// all keys, each with its label, under the names that catalog::history_name returns.
+/// all keys, each with its label, under the names that history_name returns.
 inline constexpr std::string_view kHistoryKeys = ".godwit/system/history/";
 /// Returns the prefix for a search of kHistoryKeys. The listing has one short page, which includes
 /// the latest entry of `key`, and the version that has the name `id` (Label::is_named), if any.

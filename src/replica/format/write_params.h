@@ -5,9 +5,14 @@
 
 #include "godwit/operations.h"
 #include "replica/format/object_lock.h"
-#include "replica/format/origin.h"
 
 namespace godwit {
+
+/// An older version or a delete marker of an adopted service (decision 67).
+struct ImportedVersion {
+  std::string label;  ///< the text of a replica::Label with a `service_id`
+  WallTime replaced{};
+};
 
 /// The parameters of a write inside the engine. This type is unrelated to the public WriteOptions,
 /// so that no conversion can drop the members of the S3 layer.
@@ -31,8 +36,9 @@ struct WriteParams {
   std::string bucket = {};
   std::string incarnation = {};
   std::string subscriptions = {};  ///< the packed group::Subscriptions to notify after the commit
-  /// Errors: precondition_failed unless Replay::may_replace holds.
-  std::optional<replica::Replay> replay = {};
+  /// Makes a put add that version to the key's history, and leave the current version alone.
+  /// Errors: invalid_argument if another version has the ID.
+  std::optional<ImportedVersion> imported = {};
 };
 
 /// Converts an application's options. The timeout and the trace belong in the Context.

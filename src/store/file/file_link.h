@@ -24,7 +24,7 @@ class Linker {
  public:
   explicit Linker(std::shared_ptr<const Tree> tree) : tree_(std::move(tree)) {}
 
-  /// Returns true if a copy moves a version between its key, the history and a cut.
+  /// Returns true if a copy moves a version between its key and one of godwit's own names.
   [[nodiscard]] static bool applies(std::string_view from, std::string_view to);
 
   /// Publishes the file `source.key` as `key` too, with the metadata that `source` selects and its

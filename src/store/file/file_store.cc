@@ -20,7 +20,6 @@
 #include "store/objects.h"
 #include "store/receive.h"
 #include "store/traffic.h"
-#include "world/progress.h"
 
 namespace godwit::file {
 namespace {
@@ -255,8 +254,6 @@ class FileStore final : public Driver, public MountPoint {
     for (bool is_done = false; !is_done;) {
       GODWIT_CO_CHECK(context.check());
       GODWIT_CO_TRY(is_done, co_await transfers.run(context, call, step));
-      if (const auto metered = context.metered_call().lock())
-        metered->advance(std::min(job->size(), FileCopy::kStep));
     }
     auto commit = [job] { return job->commit(); };
     co_return co_await threads_.run(context, change_of(key, job->size()), std::move(commit));
@@ -344,7 +341,7 @@ const std::vector<OptionInfo> kOptions = {
     {.name = "metadata_copies",
      .help = "`yes` also keeps each object's metadata in a small file, so that a backup without "
              "extended attributes is complete",
-     .fallback = "no (yes in a group)",
+     .fallback = "no (yes for a compressed or encrypted store of a group)",
      .choices = {"no", "yes"}},
     escaping::escape_keys_option()};
 

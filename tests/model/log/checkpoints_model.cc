@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <span>
 
-#include "log/open_step.h"
+#include "replica/log/open_step.h"
 
 namespace godwit::log::model::checkpoints {
 namespace {

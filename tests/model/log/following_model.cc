@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "log/recovery_point.h"
+#include "replica/decide/recovery_point.h"
 
 namespace godwit::log::model::following {
 namespace {

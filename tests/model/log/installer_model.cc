@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <span>
 
-#include "log/install_step.h"
+#include "replica/decide/install_step.h"
 
 namespace godwit::log::model::installer {
 namespace {

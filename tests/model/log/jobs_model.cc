@@ -4,7 +4,7 @@
 #include <optional>
 #include <ranges>
 
-#include "log/start_plan.h"
+#include "replica/decide/start_plan.h"
 
 namespace godwit::log::model::jobs {
 namespace {

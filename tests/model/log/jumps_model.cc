@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <span>
 
-#include "log/jump.h"
+#include "replica/decide/jump.h"
 
 namespace godwit::log::model::jumps {
 namespace {
@@ -174,7 +174,8 @@ class Model {
       target.horizon_index = std::max(target.horizon_index, primary.horizon_index);
       target.horizon_time = std::max(target.horizon_time, primary.horizon_time);
     }
-    target.aside |= std::exchange(target.review, primary.review) & Set(~primary.review);
+    const Set dropped = std::exchange(target.review, primary.review);
+    target.aside = Set(target.aside | (dropped & ~primary.review));
     target.end = primary.end;
     state.is_jump_wrong = state.body_of(target.row) != state.body_of(primary.row);
     if (target.row.write == state.last_write) state.holders |= only(self);

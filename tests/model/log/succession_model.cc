@@ -1,6 +1,6 @@
 #include "model/log/succession_model.h"
 
-#include "log/primary/succession.h"
+#include "primary/succession.h"
 
 // A history has one client write, at any moment. No plan depends on the contents of an entry, so
 // a history that loses one of several writes has a counterpart that loses this write.

@@ -2,8 +2,8 @@
 
 #include <cstdint>
 
-#include "log/primary/policy.h"
 #include "model/log/search.h"
+#include "primary/policy.h"
 
 // The real functions of succession.h and policy.h, on three stores. See README.md.
 namespace godwit::log::model::succession {

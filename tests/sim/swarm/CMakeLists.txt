@@ -8,26 +8,18 @@ godwit_use_precompiled(godwit_s3_model)
 
 godwit_add_test(s3_model_test SOURCES judge_test.cc recovery_test.cc DEPS s3_model)
 
-add_library(godwit_swarm_client STATIC ../old_core/catalog_check.cc ../old_core/inspection.cc
-  client.cc hostile.cc programs.cc story.cc subscriber.cc)
+add_library(godwit_swarm_client STATIC
+  client.cc hostile.cc inspection.cc programs.cc story.cc subscriber.cc)
+set_source_files_properties(inspection.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_link_libraries(godwit_swarm_client PUBLIC godwit_s3_model godwit_simulation)
 godwit_use_precompiled(godwit_swarm_client)
 
-godwit_add_test(scripted_test SHARDS 4
-  SOURCES deposed_primary_test.cc epochs_test.cc events_test.cc forwarding_test.cc
-          return_test.cc members_test.cc progress_test.cc script_fixture.cc
+godwit_add_test(scripted_test SHARDS 8
+  SOURCES after_failover_test.cc billing_test.cc deposed_primary_test.cc epochs_test.cc
+          events_test.cc forwarding_test.cc holes_test.cc late_report_test.cc local_reads_test.cc
+          locations_test.cc lost_disks_test.cc members_test.cc planned_stop_test.cc progress_test.cc
+          protections_test.cc records_test.cc return_test.cc script_fixture.cc siblings_test.cc
   DEPS swarm_client)
-godwit_add_test(local_reads_test SOURCES holes_test.cc local_reads_test.cc records_test.cc
-                script_fixture.cc DEPS swarm_client)
-godwit_add_test(after_failover_test SOURCES after_failover_test.cc protections_test.cc
-                script_fixture.cc DEPS swarm_client)
-godwit_add_test(planned_stop_test SOURCES late_report_test.cc planned_stop_test.cc script_fixture.cc
-                DEPS swarm_client)
-godwit_add_test(billing_test SOURCES billing_test.cc script_fixture.cc DEPS swarm_client)
-godwit_add_test(locations_test SOURCES locations_test.cc script_fixture.cc siblings_test.cc
-                DEPS swarm_client)
-godwit_add_test(catalog_check_test SOURCES ../old_core/catalog_check_test.cc catalog_dumps_test.cc
-                DEPS swarm_client)
 
 add_library(godwit_swarm_strict STATIC direct_reader.cc strict.cc)
 target_link_libraries(godwit_swarm_strict PUBLIC godwit_swarm_client)
@@ -35,10 +27,10 @@ godwit_use_precompiled(godwit_swarm_strict)
 godwit_add_test(strict_test SOURCES strict_test.cc DEPS swarm_strict)
 
 godwit_add_program(godwit_swarm
-  SOURCES backup_tool.cc bit_rot.cc disaster.cc lost_disks.cc main.cc member_change.cc nemesis.cc outsider.cc plan.cc run.cc
-          ../log_core/inspection.cc amnesia.cc fleet.cc one_store.cc owners.cc second_writer.cc store_faults.cc workload.cc
+  SOURCES amnesia.cc backup_tool.cc bit_rot.cc disaster.cc fleet.cc lost_disks.cc main.cc
+          member_change.cc nemesis.cc outsider.cc owners.cc plan.cc run.cc
+          second_writer.cc store_checks.cc store_faults.cc workload.cc
   DEPS swarm_strict allocator)
-set_source_files_properties(../log_core/inspection.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 # An unoptimised run takes seconds, so `scripts/test swarm` runs the fixed seeds in the light build.
 # The address sanitizer runs a few of them, which also shows that the results hold in another build.

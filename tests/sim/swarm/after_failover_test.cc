@@ -4,7 +4,6 @@
 
 #include <algorithm>
 
-#include "repair/review.h"
 #include "sim/swarm/script_fixture.h"
 
 namespace godwit::swarm {
@@ -19,15 +18,13 @@ const Variant kTwoSites{.stores = 2, .degrades = true, .coordination = Coordinat
 
 class AfterFailover : public ScriptedTest {
  protected:
-  GroupStatus status() { return primary_node().replicas().status(); }
-
   /// Returns the number of conflicts in the status and the metrics of all nodes.
   std::uint64_t conflict_alerts() {
     wait(cluster_.options().timeouts.health_check_interval + 1s);
     std::uint64_t alerts = 0;
-    for (const sim::Cluster::Node& node : cluster_.nodes())
-      alerts += node.replicas().status().conflicts + node.replicas().status().set_aside +
-                primary_role(node).metrics().conflicts_detected;
+    for (const sim::Cluster::Node& each : cluster_.nodes())
+      alerts += each.replicas().status().conflicts + each.replicas().status().set_aside +
+                each.replicas().metrics().conflicts_detected;
     return alerts;
   }
   /// Returns true if the last failover is known to have lost nothing.
@@ -48,28 +45,26 @@ class CleanFailover : public AfterFailover {
     EXPECT_EQ(conflict_alerts(), 0U);
     for (const auto& [time, message] : cluster_.moves())
       EXPECT_THAT(message, testing::Not(HasSubstr("at risk")));
-    const auto page = result_of(repair::review(context_, stores_of(cluster_.node_of("a")), {}));
-    EXPECT_THAT(page.value().items, testing::Contains(testing::Field(
-                                        &ReviewItem::reason, HasSubstr("never acknowledged"))));
   }
 };
 INSTANTIATE_TEST_SUITE_P(, CleanFailover,
                          Values(kTwoSites,
                                 Variant{.stores = 2, .versioning = "Enabled", .degrades = true},
-                                Variant{.mode = Mode::sync}, Variant{.has_node_per_store = false}),
+                                Variant{.mode = Mode::sync}, Variant{.stages_bodies = true},
+                                Variant{.has_node_per_store = false}),
                          PrintToStringParamName());
 
 TEST_P(CleanFailover, the_rollback_of_a_failed_put_raises_no_alert) {
   put("old");
   settle();
-  interrupt({Verb::put, "docs", "k", "", "failed"}, "failed");
+  interrupt({Verb::put, "docs", "k", "", "failed"});
   expect_quiet_return();
   EXPECT_EQ(read(), "old");
 }
 
 TEST_P(CleanFailover, a_failed_put_that_the_client_repeats_raises_no_alert) {
   settle();
-  interrupt({Verb::put, "docs", "k", "", "failed"}, "failed");
+  interrupt({Verb::put, "docs", "k", "", "failed"});
   put("repeated");
   expect_quiet_return();
   EXPECT_EQ(read(), "repeated");
@@ -94,11 +89,11 @@ TEST_P(CleanFailoverWithKeptVersions, a_version_that_both_primaries_have_kept_ra
 }
 
 class RefusedKeptVersion : public CleanFailoverWithKeptVersions {};
-INSTANTIATE_TEST_SUITE_P(, RefusedKeptVersion, Values(Variant{}), PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(, RefusedKeptVersion, Values(Variant{.stages_bodies = true}),
+                         PrintToStringParamName());
 
 TEST_P(RefusedKeptVersion, needs_no_review_if_the_new_primary_has_a_hole_for_it) {
-  for (const char* const prefix : {"docs/k", ".godwit/versions/docs/k"})
-    cluster_.rejected("b")[prefix] = Code::invalid_argument;
+  refuse_bodies("b", "docs/k", Code::invalid_argument);
   put("old");
   wait(20s);
   interrupt({Verb::put, "docs", "k", "", "failed"});  // "a" keeps the old version
@@ -115,38 +110,36 @@ TEST_P(RefusedKeptVersion, needs_no_review_if_the_new_primary_has_a_hole_for_it)
 }
 
 /// The second primary fails before its target holds a commit of the first.
-class SecondFailover : public AfterFailover {
+class InheritedCommit : public AfterFailover {
  protected:
-  const GroupState& state() { return primary_role(primary_node()).role().state(); }
-
   void promote_b_with_an_inherited_commit() {
     settle();
-    cluster_.rejected("c")["docs/inherited"] = Code::unavailable;
+    refuse_bodies("c", "docs/inherited", Code::unavailable);
     must({Verb::put, "docs", "inherited", "", "committed"});
     fail_over();
     ASSERT_EQ(cluster_.primary(), "b");
-    put("old");
+    ASSERT_TRUE(
+        until([this] { return send({Verb::put, "docs", "k", "", "old"}).status == Status::ok; }));
     wait(2s);
   }
-  /// Isolates "b" at its next change, which is the put of `content`.
   void fail_put_at_b(const std::string& content) {
-    start({Verb::put, "docs", "k", "", content});
-    while (!holds("b", "docs/k", content)) ASSERT_TRUE(until_changed("b"));
     set_reachable("b", false);
-    EXPECT_NE(finish().status, Status::ok);
+    EXPECT_NE(send({Verb::put, "docs", "k", "", content}, "b").status, Status::ok);
   }
   void promote_c() {
     cluster_.rejected("c").clear();
     set_reachable("a", true);
+    wait(3s);
     force_failover("c");
-    ASSERT_TRUE(state().member("b").is_unmerged);
     ASSERT_FALSE(state().is_forced);
   }
 };
-INSTANTIATE_TEST_SUITE_P(, SecondFailover, Values(Variant{}, Variant{.versioning = "Enabled"}),
+INSTANTIATE_TEST_SUITE_P(, InheritedCommit,
+                         Values(Variant{.stages_bodies = true},
+                                Variant{.versioning = "Enabled", .stages_bodies = true}),
                          PrintToStringParamName());
 
-TEST_P(SecondFailover, a_failed_put_of_the_second_primary_raises_no_alert) {
+TEST_P(InheritedCommit, a_failed_put_of_the_second_primary_raises_no_alert) {
   promote_b_with_an_inherited_commit();
   fail_put_at_b("failed");
   promote_c();
@@ -164,7 +157,7 @@ INSTANTIATE_TEST_SUITE_P(
            kTwoSites),
     PrintToStringParamName());
 
-TEST_P(DivergedSuccessor, does_not_mix_its_lost_writes_with_the_cut_of_a_later_epoch) {
+TEST_P(DivergedSuccessor, does_not_mix_its_lost_writes_with_those_of_a_later_epoch) {
   put("old");
   settle();
   set_reachable("b", false);
@@ -173,11 +166,11 @@ TEST_P(DivergedSuccessor, does_not_mix_its_lost_writes_with_the_cut_of_a_later_e
   isolate_only_a();
   force_failover("b");
   must({Verb::put, "docs", "later", "", "of b"});
-  cluster_.rejected("b")[".godwit/conflicts/"] = Code::unavailable;  // delays the rollback
+  cluster_.rejected("a")[".godwit/log/"] = Code::unavailable;  // delays the rollback
   set_reachable("a", true);
   wait(10s);
-  set_reachable("b", false);
-  cluster_.rejected("b").clear();
+  isolate_targets();
+  cluster_.rejected("a").clear();
   force_failover("a");
   bring_back();
   EXPECT_EQ(read(), "only at a");
@@ -186,19 +179,20 @@ TEST_P(DivergedSuccessor, does_not_mix_its_lost_writes_with_the_cut_of_a_later_e
 }
 
 class UncopiedKey : public AfterFailover {};
-INSTANTIATE_TEST_SUITE_P(, UncopiedKey, Values(Variant{}, Variant{.versioning = "Enabled"}),
+INSTANTIATE_TEST_SUITE_P(, UncopiedKey,
+                         Values(Variant{.stages_bodies = true},
+                                Variant{.versioning = "Enabled", .stages_bodies = true}),
                          PrintToStringParamName());
 
 TEST_P(UncopiedKey, does_not_blame_the_client_if_the_new_primary_cannot_copy_the_key) {
   put("old");
   settle();
-  cluster_.rejected("b")["docs/k"] = Code::throttled;
+  refuse_bodies("b", "docs/k", Code::throttled);
   put("only at a and c");
   isolate_only_a();
-  force_failover("b");
+  request_failover("b");
   cluster_.rejected("b") = {{"", Code::invalid_argument}};
-  const unsigned status = send_unjudged({"GET", "/docs/k"}).status;
-  EXPECT_THAT(status, testing::AnyOf(200U, 503U));
+  EXPECT_THAT(send_unjudged({"GET", "/docs/k"}).status, testing::AnyOf(200U, 503U));
   cluster_.rejected("b").clear();
   bring_back();
   EXPECT_EQ(read(), "only at a and c");
@@ -225,6 +219,28 @@ TEST_P(LossyFailover, an_acknowledged_write_that_loses_raises_an_alert) {
   EXPECT_GT(conflict_alerts(), 0U);
 }
 
+class WritePause : public AfterFailover {
+ protected:
+  WritePause() { cluster_.options().tuning.pause_after_loss.reset(); }
+
+  std::string put_unjudged() { return send_unjudged({"PUT", "/docs/index", "later"}).summary(); }
+};
+INSTANTIATE_TEST_SUITE_P(, WritePause, Values(Variant{.mode = Mode::async}, Variant{}),
+                         PrintToStringParamName());
+
+TEST_P(WritePause, follows_only_a_failover_that_may_have_lost_writes) {
+  put("old");
+  settle();
+  interrupt({Verb::put, "docs", "k", "", "lost"});
+  EXPECT_EQ(read(), "old");
+  if (GetParam().mode == Mode::async) {
+    EXPECT_EQ(put_unjudged(), "403 AccessDenied");
+    EXPECT_TRUE(status().writes_paused_until);
+    wait(FailoverConfig().write_pause);
+  }
+  EXPECT_EQ(put_unjudged(), "200");
+}
+
 class AutomaticFailback : public AfterFailover {
  protected:
   static constexpr Duration kCooldown = 20s;
@@ -240,9 +256,7 @@ class AutomaticFailback : public AfterFailover {
     EXPECT_TRUE(until([this] { return cluster_.primary() != "a"; }));
     put(std::to_string(++writes_));
     reconnect_all();
-    EXPECT_TRUE(until([this] {
-      return stores_of(primary_node()).replicas().roster().of("a").standing == Standing::in_sync;
-    }));
+    EXPECT_TRUE(until([this] { return standing("a") == Standing::in_sync; }));
   }
   bool fails_back_within(Duration limit) {
     return until([this] { return cluster_.primary() == "a"; }, limit);
@@ -255,13 +269,13 @@ class AutomaticFailback : public AfterFailover {
   }
   void switch_over(const std::string& to) {
     const MoveOptions options{.to = to};
-    const auto moved =
-        result_of(primary_role(cluster_.node_of("a")).move_primary(context_, options));
+    const auto moved = move_primary("a", options);
     EXPECT_TRUE(moved) << moved.error().to_string();
   }
   void restart_all() {
-    for (sim::Cluster::Node& node : cluster_.nodes()) run(cluster_.kill(node, Crash::power));
-    for (sim::Cluster::Node& node : cluster_.nodes()) run(cluster_.start(node));
+    std::vector<std::string> names;
+    for (const sim::Cluster::Node& each : cluster_.nodes()) names.push_back(each.name);
+    restart_in_place(names, Crash::power);
   }
 
   int writes_ = 0;
@@ -284,10 +298,10 @@ TEST_P(AutomaticFailback, a_relapse_doubles_the_wait_and_only_failovers_count_to
 
 TEST_P(AutomaticFailback, a_pause_postpones_the_failback) {
   lose_and_recover();
-  ASSERT_TRUE(result_of(primary_role(cluster_.node_of("a")).pause_failover(context_, true)));
+  ASSERT_TRUE(result_of(node("a").group->failover().pause_failover(context_)));
   EXPECT_FALSE(fails_back_within(2 * kCooldown));
-  ASSERT_TRUE(result_of(primary_role(cluster_.node_of("a")).pause_failover(context_, false)));
-  EXPECT_TRUE(fails_back_within(10s));
+  ASSERT_TRUE(result_of(node("a").group->failover().resume_failover(context_)));
+  EXPECT_TRUE(fails_back_within(kCooldown + 10s));
 }
 
 TEST_P(AutomaticFailback, an_operators_switchover_stays_even_after_a_restart) {
@@ -307,7 +321,7 @@ TEST_P(AutomaticFailback, a_switchover_to_the_current_primary_cancels_the_failba
 
 TEST_P(AutomaticFailback, a_new_configured_primary_cancels_the_failback) {
   lose_and_recover();
-  primary_role(primary_node()).set_configured_primary(cluster_.primary());
+  primary_node().group->failover().set_configured_primary(cluster_.primary());
   EXPECT_FALSE(fails_back_within(2 * kCooldown));
 }
 
@@ -316,8 +330,8 @@ INSTANTIATE_TEST_SUITE_P(, FailbackBetweenNodes, Values(Variant{}), PrintToStrin
 
 TEST_P(FailbackBetweenNodes, a_restarted_node_gets_its_role_back_after_an_uninterrupted_wait) {
   put("0");
-  run(cluster_.stop(cluster_.node_of("a")));
-  run(cluster_.start(cluster_.node_of("a")));
+  run(cluster_.stop(node("a")));
+  run(cluster_.start(node("a")));
   EXPECT_FALSE(fails_back_within(kCooldown / 2));
   isolate_only_a();
   wait(6s);

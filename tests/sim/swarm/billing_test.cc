@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include "replica/format/upload_state.h"
 #include "sim/swarm/script_fixture.h"
 #include "store/layers/around.h"
 
@@ -14,7 +13,7 @@ using namespace std::chrono_literals;
 /// What a store has been asked to do, and how the store behaves.
 struct Account {
   std::map<std::string, int> overhead;  ///< the requests without client data, by call and key
-  std::vector<std::string> downloads;   ///< the keys of objects, older versions and parts
+  std::vector<std::string> downloads;   ///< the names of plain objects and spares
   bool copies_parts = true;
   Duration put_delay{};  ///< for client data
 };
@@ -45,9 +44,7 @@ class HostedStore final : public Around {
 
  private:
   Task<Context> before(const Context& context, StoreCall call) override {
-    const bool is_part = call.key.starts_with(kPartKeys) && replica::part_number_in(call.key) > 0;
-    const bool is_data = is_part || call.key.starts_with(replica::kKeptKeys) ||
-                         catalog::client_key_of(call.key).starts_with("docs/");
+    const bool is_data = call.key.starts_with(".godwit/bodies/") || call.key.starts_with("docs/");
     if (!is_data) {
       ++account_.overhead[fmt::format("{} {}", to_string(call.operation), call.key)];
     } else if (call.operation == godwit::Operation::get) {
@@ -65,10 +62,9 @@ class HostedStore final : public Around {
 class Billing : public ScriptedTest {
  protected:
   using Keys = std::vector<std::string>;
-  static constexpr Bytes kLarge = replica::kMaxPushedSize + 1;
+  static constexpr Bytes kLarge = 256 * kKiB + 1;  // exceeds the inline limit
 
   Billing() {
-    cluster_.options().max_kept_bytes = kMiB;  // holds one large body
     cluster_.options().wrap = [this](const std::string& name, std::unique_ptr<Store> store) {
       return std::make_unique<HostedStore>(std::move(store), accounts_[name]);
     };
@@ -89,10 +85,16 @@ class Billing : public ScriptedTest {
     }
     ASSERT_EQ(send_unjudged({"POST", target, test::completion_xml(etags)}).summary(), "200");
   }
-  void expect_copy_without_download(const std::string& key, const std::string& body) {
+  /// Only an `async` target downloads from the primary's store, and at most `async_downloads`
+  /// objects. The primary itself may download `own_downloads`.
+  void expect_copy(const std::string& key, const std::string& body, std::size_t async_downloads,
+                   std::size_t own_downloads = 0) {
     settle();
     EXPECT_TRUE(holds("b", "docs/" + key, body));
-    EXPECT_EQ(accounts_["a"].downloads, Keys());
+    const Keys& downloads = accounts_["a"].downloads;
+    EXPECT_LE(downloads.size(),
+              own_downloads + (GetParam().mode == Mode::async ? async_downloads : 0))
+        << testing::PrintToString(downloads);
   }
 
   std::map<std::string, Account> accounts_;
@@ -100,28 +102,29 @@ class Billing : public ScriptedTest {
 
 class BilledDownloads : public Billing {};
 
-TEST_P(BilledDownloads, a_backlog_of_new_and_overwritten_keys_is_not_downloaded) {
+TEST_P(BilledDownloads,
+       a_backlog_of_new_and_overwritten_keys_is_downloaded_only_by_an_async_target) {
   accounts_["b"].put_delay = 1s;
   for (const char letter : {'a', 'b', 'c'}) {
     put_object("small", std::string(10, letter));
     put_object("large", std::string(kLarge, letter));
   }
-  expect_copy_without_download("small", std::string(10, 'c'));
-  expect_copy_without_download("large", std::string(kLarge, 'c'));
+  expect_copy("small", std::string(10, 'c'), 3);
+  expect_copy("large", std::string(kLarge, 'c'), 3);
 }
 
-TEST_P(BilledDownloads, an_upload_is_not_downloaded) {
+TEST_P(BilledDownloads, an_upload_is_downloaded_only_by_an_async_target) {
   const std::string first(5 * kMiB, 'a');
   upload("k", {first, "tail"});
-  expect_copy_without_download("k", first + "tail");
+  expect_copy("k", first + "tail", 2);
 }
 
-TEST_P(BilledDownloads, stores_without_part_copies_assemble_from_the_spool) {
+TEST_P(BilledDownloads, stores_without_part_copies_download_each_part_once_to_assemble_it) {
   accounts_["a"].copies_parts = accounts_["b"].copies_parts = false;
   const std::string part(kLarge, 'a');
   upload("k", {part});
-  expect_copy_without_download("k", part);
-  EXPECT_EQ(accounts_["b"].downloads, Keys());
+  expect_copy("k", part, 1, 1);
+  EXPECT_LE(accounts_["b"].downloads.size(), 1U);
 }
 
 TEST_P(BilledDownloads, copied_bodies_give_their_space_back) {
@@ -129,7 +132,7 @@ TEST_P(BilledDownloads, copied_bodies_give_their_space_back) {
   upload("k", {"part"});
   settle();
   wait(10s);
-  EXPECT_TRUE(stores_of(primary_node()).replicas().home().body_space->reserve_entry(kMiB));
+  for (const char* const store : {"a", "b"}) EXPECT_EQ(needless_spares_of(store), Keys());
 }
 
 INSTANTIATE_TEST_SUITE_P(
@@ -155,7 +158,7 @@ class BilledRequests : public Billing {
 };
 
 TEST_P(BilledRequests, a_put_every_30_seconds_costs_at_most_10000_other_requests_a_day) {
-  constexpr Duration kPeriod = group::IdleTracker::kWriteProbeInterval;  // of the rarest check
+  constexpr Duration kPeriod = 1h;  // includes a checkpoint
   put_every_30_seconds(2min);
   for (auto& [store, account] : accounts_) account.overhead.clear();
   put_every_30_seconds(kPeriod);

@@ -121,7 +121,7 @@ asio::awaitable<void> BitRot::run() {
 }
 
 asio::awaitable<bool> BitRot::has_good_copy(const ListEntry& object) {
-  if (plan_.is_on_log() && plan_.has(Ingredient::refusals) && object.key.contains(kRefusedPrefix) &&
+  if (plan_.has(Ingredient::refusals) && object.key.contains(kRefusedPrefix) &&
       RefusalRule::draw(plan_).calls == RefusalRule::Calls::reads)
     co_return false;
   for (const std::string& name : cluster_.options().stores) {

@@ -7,7 +7,7 @@ examples:
   scripts/swarm --seeds 1 200 --without joining,leaving
   scripts/swarm --fresh 3000 --with lost_disks
   scripts/swarm --fresh 1000 --with owners
-  scripts/swarm --fresh 5000 --with one_store
+  scripts/swarm --fresh 500 --with no_primary
   scripts/swarm --fresh 100 --with strict
   scripts/swarm --shrink 17          find the features and faults that seed 17 needs to fail
 
@@ -162,14 +162,10 @@ def check_simulator(simulator, runs):
     """Returns the faults of the simulation itself: nondeterminism, and paths that no seed takes."""
     problems = [f"seed {run.seed} gives another trace in a second run"
                 for run in runs[::100] if simulator.run(run.seed).trace != run.trace]
-    if len(runs) >= len(FIRST_SEEDS) and not simulator.without and "strict" not in runs[0].ingredients:
+    if len(runs) >= len(FIRST_SEEDS) and not simulator.without:
         taken = {mark for run in runs for mark in run.marks}
-        kinds = ("lost_disks", "second_writer", "one_store", "local_targets", "log_nodes", "owners",
-                 "directories")
-        kind = next((f"_{name}" for name in kinds if name in runs[0].ingredients), "")
-        if "local_targets" in runs[0].ingredients and kind != "_local_targets":
-            kind += "_on_log"
-        wanted = (HERE / f"coverage_marks{kind}.txt").read_text(encoding="utf-8").splitlines()
+        name = f"coverage_marks_{simulator.required}.txt" if simulator.required else "coverage_marks.txt"
+        wanted = (HERE / name).read_text(encoding="utf-8").splitlines() if (HERE / name).exists() else []
         problems += [f"never taken: {mark}" for mark in wanted if mark not in taken]
     return problems
 

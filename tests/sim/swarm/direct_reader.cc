@@ -67,8 +67,8 @@ bool DirectReader::has_no_lag(const std::string& store) {
   const auto is_current = [](const TargetStatus& target) {
     return target.health == Health::healthy && target.caught_up && target.lag == Duration::zero();
   };
-  // The status of a single store has no lag. Only a write with `others_write` awaits its install.
-  if (cluster_.options().log_core && !cluster_.options().detection.others_write) return false;
+  // The lag does not cover the installs. Only a write with `others_write` awaits its install.
+  if (!cluster_.options().detection.others_write) return false;
   if (store == primary)
     return status.primary_holes == 0 && std::ranges::all_of(status.targets, is_current);
   const auto target = std::ranges::find(status.targets, store, &TargetStatus::name);
@@ -111,10 +111,9 @@ std::vector<Violation> DirectReader::judge(Duration unsettled_from) const {
     std::ranges::copy(client->history(), std::back_inserter(history));
   std::vector<Violation> violations;
   const std::optional<Violation> foreign_body = judge_bodies(history, all);
-  // On the log, a name that the store refuses counts as installed.
-  std::erase_if(history, [this](const Operation& each) {
-    return cluster_.options().log_core && each.request.key.starts_with(kRefusedPrefix);
-  });
+  // A name that the store refuses counts as installed.
+  std::erase_if(history,
+                [](const Operation& each) { return each.request.key.starts_with(kRefusedPrefix); });
   for (const auto& found : {foreign_body, judge_currency(history, all, unsettled_from)}) {
     if (found) violations.push_back(*found);
   }

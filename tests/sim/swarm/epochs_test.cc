@@ -6,8 +6,7 @@
 
 #include <utility>
 
-#include "repair/review.h"
-#include "replica/format/bucket_record.h"
+#include "replica/format/version_key.h"
 #include "sim/swarm/script_fixture.h"
 
 namespace godwit::swarm {
@@ -39,17 +38,18 @@ std::vector<std::string> ids_of(const Response& listing) {
 // Changes of versions and of bucket settings, which need a second store in every mode.
 
 class FailedChange : public ScriptedTest {};
-INSTANTIATE_TEST_SUITE_P(, FailedChange,
-                         Values(Variant{.mode = Mode::semi_sync, .versioning = "Enabled"},
-                                Variant{.mode = Mode::sync, .stores = 2, .versioning = "Enabled"},
-                                Variant{.mode = Mode::async, .versioning = "Enabled"}),
-                         PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(
+    , FailedChange,
+    Values(Variant{.mode = Mode::semi_sync, .versioning = "Enabled"},
+           Variant{.mode = Mode::sync, .stores = 2, .versioning = "Enabled", .degrades = true},
+           Variant{.mode = Mode::async, .versioning = "Enabled"}),
+    PrintToStringParamName());
 
 TEST_P(FailedChange, a_version_that_was_deleted_after_the_failover_stays_deleted) {
   const std::string leaked = put("leaked");
   const std::string clean = put("clean");
   settle();
-  interrupt(remove_version(clean), "leaked");
+  interrupt(remove_version(clean));
   must(remove_version(leaked));
   const std::string before = read();
   bring_back();
@@ -120,7 +120,7 @@ TEST_P(ForcedFailover, a_new_bucket_does_not_inherit_the_object_lock_of_a_hidden
   EXPECT_EQ(send_unjudged({"GET", "/vault?object-lock"}).status, 404);
 }
 
-TEST_P(ForcedFailover, a_hidden_protection_that_a_later_change_replaces_is_listed_for_review) {
+TEST_P(ForcedFailover, a_hidden_setting_does_not_override_a_later_change) {
   const auto set_versioning = [this](const std::string& status) {
     const std::string body =
         "<VersioningConfiguration><Status>" + status + "</Status></VersioningConfiguration>";
@@ -135,8 +135,7 @@ TEST_P(ForcedFailover, a_hidden_protection_that_a_later_change_replaces_is_liste
   force_failover("b");
   ASSERT_EQ(set_versioning("Suspended"), "200");
   bring_back();
-  const auto page = result_of(repair::review(context_, stores_of(cluster_.node_of("b")), {}));
-  EXPECT_THAT(page.value().items, Contains(Field(&ReviewItem::kind, ReviewKind::set_aside)));
+  EXPECT_EQ(send_unjudged({"GET", "/vault?versioning"}).element("Status"), "Suspended");
 }
 
 TEST_P(ForcedFailover, enabling_versioning_does_not_bring_back_a_hidden_object_that_was_deleted) {
@@ -148,6 +147,20 @@ TEST_P(ForcedFailover, enabling_versioning_does_not_bring_back_a_hidden_object_t
   must({Verb::set_versioning, "docs", "", "", "Enabled"});
   bring_back();
   EXPECT_EQ(read(), "NoSuchKey");
+}
+
+TEST_P(ForcedFailover, a_lost_put_can_be_restored_from_the_review_list) {
+  put("good");
+  settle();
+  interrupt({Verb::put, "docs", "k", "", "lost"});
+  bring_back();
+  EXPECT_EQ(read(), "good");
+  const std::vector<ReviewItem> items = review();
+  ASSERT_THAT(items, ElementsAre(Field(&ReviewItem::key, "docs/k")));
+  const objects::FindBucket no_bucket;
+  ASSERT_TRUE(result_of(primary_node().group->archive().resolve(context_, items[0].id,
+                                                                ReviewAction::restore, no_bucket)));
+  EXPECT_EQ(send_unjudged({"GET", "/docs/k"}).body, "lost");
 }
 
 class LateCopy : public ScriptedTest {};
@@ -187,13 +200,9 @@ class ThirdEpoch : public ScriptedTest {
     wait(5s);
 
     sim::Cluster::Node& second = primary_node();
-    sim::Cluster::Node& third = cluster_.node_of(second.name == "b" ? "c" : "b");
+    sim::Cluster::Node& third = node(second.name == "b" ? "c" : "b");
     run(cluster_.kill(second, Crash::process));
-    const MoveOptions forced{.kind = MoveKind::failover, .to = third.name};
-    EXPECT_TRUE(until([&] {
-      return cluster_.primary() == third.name ||
-             result_of(primary_role(third).move_primary(context_, forced));
-    }));
+    force_failover(third.name);
     run(cluster_.start(second));
     wait(5s);
     must({Verb::put, "vault", "other", "", "in the third epoch"});
@@ -254,7 +263,7 @@ class StaleSettings : public ScriptedTest {
   /// Sends a request to the node "b", which is not the primary.
   std::string send_to_b(test::S3Request request) {
     const auto send = [&]() -> Task<test::S3Response> {
-      co_return co_await cluster_.node_of("b").s3->send(std::move(request));
+      co_return co_await node("b").s3->send(std::move(request));
     };
     return result_of(send()).value().summary();
   }
@@ -267,20 +276,17 @@ class StaleSettings : public ScriptedTest {
   Result<Receipt> apply_at(const std::string& store, const std::string& key,
                            replica::Operation operation) {
     const WriteParams options;
-    return result_of(
-        primary_role(cluster_.node_of(store)).apply(context_, key, std::move(operation), options));
+    return result_of(node(store).replicas().apply(context_, key, std::move(operation), options));
   }
 };
 INSTANTIATE_TEST_SUITE_P(, StaleSettings, Values(Variant{Mode::semi_sync}, Variant{Mode::async, 2}),
                          PrintToStringParamName());
 
-TEST_P(StaleSettings, a_bucket_whose_deletion_stopped_after_the_commit_point_is_absent) {
+TEST_P(StaleSettings, a_bucket_that_was_just_deleted_is_absent) {
   for (const std::string query : {"list-type=2", "versions", "versioning", "object-lock"}) {
     const std::string bucket = "vault-" + query.substr(0, 8);
     create_known(bucket);
-    // The steps of DeleteBucket, without the last, which deletes the versioning policy.
-    ASSERT_TRUE(apply_at("a", bucket + "/", replica::Delete()));
-    ASSERT_TRUE(apply_at("a", replica::bucket_key(bucket), replica::Delete()));
+    ASSERT_TRUE(apply_at("a", bucket + "/", replica::DeleteBucket()));
     EXPECT_EQ(send_to_b({"GET", "/" + bucket + "?" + query}), "404 NoSuchBucket") << query;
   }
 }
@@ -304,14 +310,13 @@ INSTANTIATE_TEST_SUITE_P(, BusyBucket, Values(Variant{Mode::semi_sync}), PrintTo
 
 TEST_P(BusyBucket, creating_the_bucket_again_does_not_wait_for_an_upload) {
   settle();
-  start({Verb::put, "docs", "k", "", "upload"});
-  ASSERT_TRUE(until_changed("a"));
-  isolate_targets();  // the upload keeps its share of the bucket's lock
+  body_delays_["a"] = 10s;
+  start({Verb::put, "docs", "k", "", "upload+100000"});
+  wait(1s);
   const MonoTime begun = world_.mono_now();
   must({Verb::create_bucket, "docs"});
   EXPECT_LT(world_.mono_now() - begun, 1s) << "simulated time";
-  reconnect_all();
-  finish();
+  EXPECT_EQ(finish().status, Status::ok);
 }
 
 class HotKey : public ScriptedTest {};
@@ -324,7 +329,7 @@ TEST_P(HotKey, reaches_a_target_although_it_is_rewritten_within_each_round_trip)
   const MonoTime deadline = world_.mono_now() + 5s;
   for (int version = 0; !has_arrived(); ++version) {
     ASSERT_LT(world_.mono_now(), deadline) << "simulated time";
-    const std::string body = std::to_string(version) + std::string(replica::kMaxPushedSize, 'x');
+    const std::string body = std::to_string(version) + std::string(256 * kKiB, 'x');
     ASSERT_EQ(send_unjudged({"PUT", "/" + key, body}).summary(), "200");
     wait(40ms);
   }
@@ -338,7 +343,7 @@ TEST_P(RacedCondition, is_not_reported_as_false_if_the_etag_still_matches) {
   put("same");
   settle();
   // A distant store leaves time between the reading of the ETag and the write.
-  ASSERT_TRUE(result_of(primary_role(primary_node()).move_primary(context_, {.to = "b"})));
+  ASSERT_TRUE(move_primary(cluster_.primary(), {.to = "b"}));
   for (const std::string content : {"whole", "in parts*"}) {
     // The conditional put succeeds if it wins the race, so repeat the race until the put loses.
     std::string error;
@@ -361,43 +366,42 @@ INSTANTIATE_TEST_SUITE_P(, FailedPut,
                                 Variant{Mode::semi_sync, 3, kOneNode, "Enabled"}),
                          PrintToStringParamName());
 
-TEST_P(FailedPut, never_appears_but_can_be_restored_from_the_review_list) {
+TEST_P(FailedPut, never_appears) {
   put("good");
   settle();
-  interrupt({Verb::put, "docs", "k", "", "failed"}, "failed");
+  interrupt({Verb::put, "docs", "k", "", "failed"});
   ASSERT_EQ(read(), "good");
   bring_back();
   EXPECT_EQ(read(), "good");
   EXPECT_EQ(must(kListVersions).versions.size(), 1U);
   EXPECT_TRUE(holds("a", "docs/k", "good"));
-
-  sim::Cluster::Node& former = cluster_.node_of("a");
-  const auto items = result_of(repair::review(context_, stores_of(former), {})).value().items;
-  ASSERT_THAT(items, ElementsAre(Field(&ReviewItem::key, "docs/k")));
-  ASSERT_TRUE(result_of(repair::resolve(context_, primary_role(former), stores_of(former),
-                                        items[0].id, ReviewAction::restore)));
-  EXPECT_EQ(send_unjudged({"GET", "/docs/k"}).body, "failed");
 }
 
 class SecondFailover : public ScriptedTest {
  protected:
-  void set_workers(const std::string& store, std::size_t workers) {
-    ASSERT_TRUE(stores_of(cluster_.node_of(store)).set_workers(store, workers));
-  }
-  /// Lets the primary roll back the writes of "a", and replaces that primary before any target has
-  /// copied the result. The next primary meets the writes of "a" first.
-  void interrupt_rollback() {
-    const std::string second = cluster_.primary();
-    const std::string third = second == "b" ? "c" : "b";
-    wait(5s);
-    set_workers("a", 0);
-    set_workers(third, 0);
+  /// Lets "a" return with a store that cannot record the rollback of its writes.
+  void return_without_rollback() {
+    cluster_.set_stalled("a", true);
     reconnect_all();
-    wait(20s);
+    wait(10s);
+  }
+  /// Replaces the second primary before "a" has rolled its writes back.
+  void interrupt_rollback() {
+    const std::string third = cluster_.primary() == "b" ? "c" : "b";
+    wait(5s);
+    return_without_rollback();
     force_failover(third);
-    set_workers(third, 1);
     wait(20s);
-    set_workers("a", 1);
+    cluster_.set_stalled("a", false);
+  }
+  void expect_switchover_only_after_rollback() {
+    return_without_rollback();
+    const MoveOptions back{.to = "a"};
+    EXPECT_FALSE(move_primary(cluster_.primary(), back));
+    cluster_.set_stalled("a", false);
+    EXPECT_TRUE(until([&] { return move_primary(cluster_.primary(), back).has_value(); }, 20s));
+    bring_back();
+    EXPECT_EQ(read(), "good");
   }
 };
 INSTANTIATE_TEST_SUITE_P(, SecondFailover,
@@ -408,7 +412,7 @@ INSTANTIATE_TEST_SUITE_P(, SecondFailover,
 TEST_P(SecondFailover, does_not_undo_the_rollback_of_a_put) {
   put("good");
   settle();
-  interrupt({Verb::put, "docs", "k", "", "failed"}, "failed");
+  interrupt({Verb::put, "docs", "k", "", "failed"});
   ASSERT_EQ(read(), "good");
   interrupt_rollback();
   bring_back();
@@ -428,51 +432,35 @@ TEST_P(SecondFailover, does_not_undo_the_rollback_of_a_delete) {
 TEST_P(SecondFailover, a_switchover_waits_for_the_rollback) {
   put("good");
   settle();
-  interrupt({Verb::put, "docs", "k", "", "failed"}, "failed");
+  interrupt({Verb::put, "docs", "k", "", "failed"});
   ASSERT_EQ(read(), "good");
-  const std::string second = cluster_.primary();
-  set_workers(second, 0);
-  reconnect_all();
-  wait(10s);
-  const MoveOptions back{.to = "a"};
-  EXPECT_FALSE(result_of(primary_role(primary_node()).move_primary(context_, back)));
-  set_workers(second, 1);
-  EXPECT_TRUE(result_of(primary_role(primary_node()).move_primary(context_, back)));
-  bring_back();
-  EXPECT_EQ(read(), "good");
+  expect_switchover_only_after_rollback();
 }
 
 TEST_P(SecondFailover, a_switchover_waits_for_the_rollback_of_an_earlier_primary) {
   put("good");
   settle();
-  interrupt({Verb::put, "docs", "k", "", "failed"}, "failed");
+  interrupt({Verb::put, "docs", "k", "", "failed"});
   wait(5s);
   const std::string third = cluster_.primary() == "b" ? "c" : "b";
   force_failover(third);
   wait(10s);
-  set_workers(third, 0);
-  reconnect_all();
-  wait(10s);
-  const MoveOptions back{.to = "a"};
-  EXPECT_FALSE(result_of(primary_role(primary_node()).move_primary(context_, back)));
-  set_workers(third, 1);
-  EXPECT_TRUE(result_of(primary_role(primary_node()).move_primary(context_, back)));
-  bring_back();
-  EXPECT_EQ(read(), "good");
+  expect_switchover_only_after_rollback();
 }
 
 TEST_P(SecondFailover, does_not_finish_a_delete_that_a_crash_left_in_doubt) {
   const std::string id = put("good");
   settle();
+  isolate_only_a();
   start(id.empty() ? Request{Verb::remove, "docs", "k"} : remove_version(id));
   ASSERT_TRUE(until_changed("a"));
-  run(cluster_.kill(cluster_.node_of("a"), Crash::process));
+  run(cluster_.kill(node("a"), Crash::process));
   finish();
   ASSERT_TRUE(until([this] { return cluster_.primary() != "a"; }));
   ASSERT_EQ(read(), "good");
-  run(cluster_.start(cluster_.node_of("a")));
-  const group::Roster& roster = stores_of(primary_node()).replicas().roster();
-  ASSERT_TRUE(until([&] { return roster.of("a").standing == Standing::in_sync; }, 20s));
+  run(cluster_.start(node("a")));
+  reconnect_all();
+  ASSERT_TRUE(until([&] { return standing("a") == Standing::in_sync; }, 20s));
   force_failover("a");
   wait(2min);
   bring_back();
@@ -480,21 +468,21 @@ TEST_P(SecondFailover, does_not_finish_a_delete_that_a_crash_left_in_doubt) {
 }
 
 class DeletedBucket : public ScriptedTest {};
-INSTANTIATE_TEST_SUITE_P(, DeletedBucket,
-                         Values(Variant{Mode::semi_sync},
-                                Variant{.mode = Mode::sync, .stores = 2, .versioning = "Enabled"},
-                                Variant{Mode::async}),
-                         PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(
+    , DeletedBucket,
+    Values(Variant{Mode::semi_sync},
+           Variant{.mode = Mode::sync, .stores = 2, .versioning = "Enabled", .degrades = true},
+           Variant{Mode::async}),
+    PrintToStringParamName());
 
 TEST_P(DeletedBucket, stays_deleted_when_the_former_primary_returns_with_a_put) {
   settle();
-  interrupt({Verb::put, "docs", "k", "", "secret"}, "secret");
+  interrupt({Verb::put, "docs", "k", "", "secret"});
   must({Verb::delete_bucket, "docs"});
   bring_back();
   EXPECT_THAT(send_unjudged({"GET", "/"}).elements("Name"), testing::IsEmpty());
   EXPECT_EQ(read(), "NoSuchBucket");
-  const auto page = result_of(repair::review(context_, stores_of(primary_node()), {}));
-  EXPECT_THAT(page.value().items, Contains(Field(&ReviewItem::key, "docs/k")));
+  if (GetParam().mode == Mode::async) EXPECT_TRUE(is_set_aside("secret"));
   must({Verb::create_bucket, "docs"});
   EXPECT_EQ(read(), "NoSuchKey");
 }
@@ -508,29 +496,30 @@ TEST_P(ReturningTarget, acknowledges_a_version_only_with_its_history) {
   const std::string first = put("first");
   settle();
   interrupt({Verb::put, "docs", "other", "", "failed"});
-  // The former primary stays fenced, and receives only pushes, while neither feed is applied.
-  for (const char* const store : {"a", "b"})
-    ASSERT_TRUE(stores_of(primary_node()).set_workers(store, 0));
   reconnect_all();
   ASSERT_TRUE(
       until([this] { return send({Verb::put, "docs", "k", "", "second"}).status == Status::ok; }));
-  EXPECT_TRUE(holds("a", replica::version_key("docs/k", first), "first"));
-  for (const char* const store : {"a", "b"})
-    ASSERT_TRUE(stores_of(primary_node()).set_workers(store, 1));
+  const std::string older = replica::version_key("docs/k", first);
+  ReadOptions only_a;
+  only_a.from = "a";
+  cluster_.set_away("b", true);
+  EXPECT_TRUE(result_of(primary_node().replicas().get(context_, older, only_a)));
+  cluster_.set_away("b", false);
 }
 
 class VersionedKey : public ScriptedTest {};
-INSTANTIATE_TEST_SUITE_P(, VersionedKey,
-                         Values(Variant{.mode = Mode::semi_sync, .versioning = "Enabled"},
-                                Variant{.mode = Mode::sync, .stores = 2, .versioning = "Enabled"},
-                                Variant{Mode::semi_sync, 3, kOneNode, "Enabled"}),
-                         PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(
+    , VersionedKey,
+    Values(Variant{.mode = Mode::semi_sync, .versioning = "Enabled"},
+           Variant{.mode = Mode::sync, .stores = 2, .versioning = "Enabled", .degrades = true},
+           Variant{Mode::semi_sync, 3, kOneNode, "Enabled"}),
+    PrintToStringParamName());
 
 TEST_P(VersionedKey, a_failed_version_does_not_overtake_a_later_delete_by_id) {
   const std::string good = put("good");
   const std::string draft = put("draft");
   settle();
-  interrupt({Verb::put, "docs", "k", "", "failed"}, "failed");
+  interrupt({Verb::put, "docs", "k", "", "failed"});
   must(remove_version(draft));
   ASSERT_EQ(read(), "good");
   bring_back();
@@ -547,8 +536,8 @@ TEST_P(VersionedKey, a_delete_is_finished_or_undone_after_a_crash_at_any_step) {
     const std::string primary = cluster_.primary();
     start({Verb::remove, "docs", "k"});
     for (int step = 0; step < steps && until_changed(primary);) ++step;
-    run(cluster_.kill(cluster_.node_of(primary), Crash::process));
-    run(cluster_.start(cluster_.node_of(primary)));
+    run(cluster_.kill(node(primary), Crash::process));
+    run(cluster_.start(node(primary)));
     finish();
     settle();
     const std::string before = read();
@@ -569,7 +558,7 @@ TEST_P(FullCatalog, a_put_keeps_the_marker_of_a_delete_whose_result_failed_to_co
     must({Verb::put, "docs", key, "", "old"});
     wait(1s);
     start({Verb::remove, "docs", key});
-    while (holds("a", "docs/" + key, "old") && until_changed("a")) continue;
+    ASSERT_TRUE(until_changed("a"));
     no_space = 0.5;
     send({Verb::put, "docs", key, "", "new"});
     no_space = 0;
@@ -706,11 +695,16 @@ TEST_P(Revocation, succeeds_without_targets_which_are_then_promoted_only_after_c
   must(kRevoke);
   EXPECT_EQ(send(kUseKey).error, "InvalidAccessKeyId");
   isolate_only_a();
-  ASSERT_FALSE(until([this] { return cluster_.primary() != "a"; }, 1min))
-      << "a target without the revocation was promoted";
-  bring_back();
-  ASSERT_EQ(cluster_.primary(), "a");
-  fail_over();
+  const bool has_moved = until([this] { return cluster_.primary() != "a"; }, 1min);
+  // A single node still has the entry in memory, so its target can catch up without "a".
+  if (GetParam().has_node_per_store)
+    ASSERT_FALSE(has_moved) << "a target without the revocation was promoted";
+  if (!has_moved) {
+    bring_back();
+    ASSERT_EQ(cluster_.primary(), "a");
+    fail_over();
+  }
+  wait(5s);
   EXPECT_EQ(send(kUseKey).error, "InvalidAccessKeyId");
 }
 

@@ -44,7 +44,7 @@ class ReturningEvents : public ScriptedTest {
     }));
     read();
     must({Verb::list_versions, "docs", "k"});
-    for (const Violation& violation : subscriber_.check(client(), /*is_exact=*/false))
+    for (const Violation& violation : subscriber_.check(client_, /*is_exact=*/false))
       ADD_FAILURE() << violation.rule << "\n" << violation.details;
   }
 

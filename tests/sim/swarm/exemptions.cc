@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
 #include <array>
 #include <string_view>
 #include <utility>
@@ -29,9 +28,9 @@ constexpr auto kExemptions = std::to_array<ExemptionRow>({
     {"deleted_bucket", "histories", "reference/limits.md#agreement-needs-reachable-nodes",
      "A node learns that another node has deleted a bucket"},
     {"lost_writes", "histories", "internals/failover.md#writes-at-risk",
-     "The acknowledged writes after that cut are *at risk*"},
-    {"stalled_cut", "histories", "internals/cuts.md#what-cuts-cost",
-     "One slow object delays all later deletes and overwrites, and the recovery point"},
+     "The acknowledged writes after that point are *at risk*"},
+    {"stalled_cut", "histories", "reference/limits.md#writes-keep-their-order",
+     "one slow object holds back that bucket's recovery point"},
     {"lost_protection", "histories", "internals/failover.md#protections",
      "the latest protections are missing"},
     {"replayed_protection", "histories", "internals/failover.md#protections",
@@ -44,8 +43,6 @@ constexpr auto kExemptions = std::to_array<ExemptionRow>({
      "whose order godwit does not know"},
     {"deposed_primary", "histories", "internals/rare-faults.md#two-daemons-that-both-serve",
      "a live former primary can serve stale reads and acknowledge `async` writes"},
-    {"conflict_with_rollback", "histories", "internals/rare-faults.md#faults-during-a-failover",
-     "can get 409 `ConditionalRequestConflict` although no other client writes its key"},
     {"unarchived_hole", "histories", "internals/rare-faults.md#faults-during-a-failover",
      "If a promoted target had only a hole for a set-aside write"},
 
@@ -53,18 +50,12 @@ constexpr auto kExemptions = std::to_array<ExemptionRow>({
      "A write that a store refuses as invalid or unsupported"},
     {"partial_bucket_change", "claims of no effect that are not checked",
      "reference/limits.md#defects-with-separate-causes", "describes only the last step"},
-    {"uncommitted_write", "failed reads", "reference/guarantees.md#what-the-guarantees-cost",
-     "reads of that key return 503 until the write is committed"},
-    {"landing_on_hole", "failed reads", "reference/limits.md#a-store-can-refuse-an-object",
-     "that version returns 503 even after the former primary is back"},
     {"unreadable_hole", "failed requests", "reference/review.md#holes",
      "A read gets the data from another store**, or fails with 503"},
     {"events_after_failover", "histories", "reference/s3-features.md#guarantees-of-events",
      "Such a write may have been announced, and no event retracts it"},
     {"events_without_targets", "histories", "reference/s3-features.md#guarantees-of-events",
      "While too few targets are available"},
-    {"inherited_events", "runs", "reference/s3-features.md#guarantees-of-events",
-     "inherited events can count as waiting after their delivery"},
 
     {"late_status", "comparisons of the stores", "reference/limits.md#each-node-has-its-own-view",
      "until it has heard of another node's latest writes"},
@@ -72,11 +63,6 @@ constexpr auto kExemptions = std::to_array<ExemptionRow>({
      "The store stays in sync, finishes its initial sync"},
     {"holes_in_stores", "objects that some store does not list", "reference/review.md#holes",
      "the store keeps the key's previous object"},
-    {"async_parts", "objects that some store does not list",
-     "reference/limits.md#parts-are-stored-as-objects",
-     "An `async` target usually writes only the finished object"},
-    {"needless_review", "runs", "internals/failover.md#failed-requests",
-     "Otherwise `status` asks for a review"},
 
     {"too_few_targets", "losses after which no write is tried",
      "reference/guarantees.md#what-the-guarantees-cost", "With too few reachable targets"},
@@ -86,9 +72,6 @@ constexpr auto kExemptions = std::to_array<ExemptionRow>({
      "waits up to 8 seconds for a takeover"},
     {"unnoticed_partition", "forced failovers that are delayed",
      "reference/guarantees.md#conditions-of-g1-and-g2", "during the 0.7 seconds after"},
-    {"gap_in_target", "failovers that are not forced",
-     "reference/limits.md#a-consistent-state-needs-a-target-that-catches-up",
-     "that gap remains until its next complete cut"},
     {"incomplete_target", "failovers that are not forced",
      "reference/guarantees.md#the-state-after-a-failover", "once the store has finished its"},
 
@@ -104,18 +87,6 @@ constexpr auto kExemptions = std::to_array<ExemptionRow>({
 static_assert(kExemptions.size() == std::to_underlying(Exemption::forced_job) + 1);
 
 }  // namespace
-
-bool is_removed_by_log(Exemption exemption) {
-  using enum Exemption;
-  constexpr std::array kRemoved{conflict_with_rollback, uncommitted_write, landing_on_hole,
-                                inherited_events,       async_parts,       needless_review,
-                                gap_in_target};
-  return std::ranges::count(kRemoved, exemption) > 0;
-}
-
-std::string_view name_of(Exemption exemption) {
-  return kExemptions[std::to_underlying(exemption)].name;
-}
 
 std::string Exemptions::text() const {
   std::string text;

@@ -23,29 +23,22 @@ enum class Exemption : std::uint8_t {
   overtaking_access_key,
   overtaking_external_write,
   deposed_primary,
-  conflict_with_rollback,
   unarchived_hole,
   // Responses and events.
   refusal_passed_on,
   partial_bucket_change,
-  uncommitted_write,
-  landing_on_hole,
   unreadable_hole,
   events_after_failover,
   events_without_targets,
-  inherited_events,
   // The status and the stores.
   late_status,
   holes_in_status,
   holes_in_stores,
-  async_parts,
-  needless_review,
   // Outages, and faults that are not injected.
   too_few_targets,
   slow_witness,
   awaited_takeover,
   unnoticed_partition,
-  gap_in_target,
   incomplete_target,
   // Jobs with empty disks.
   refusing_job,
@@ -53,10 +46,6 @@ enum class Exemption : std::uint8_t {
   merged_jobs,
   forced_job,
 };
-
-/// Returns true for a limit of the old core that the log does not have.
-[[nodiscard]] bool is_removed_by_log(Exemption exemption);
-[[nodiscard]] std::string_view name_of(Exemption exemption);
 
 /// Counts the uses of the exemptions in one run.
 class Exemptions {

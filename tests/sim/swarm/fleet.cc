@@ -127,7 +127,7 @@ class Fleet::OwnedShard {
                           .hosting = hosting_,
                           .coordinator = coordinator_.get(),
                           .has_shared_coordinator = true,
-                          .is_shared = true};
+                          .tuning = fleet_.options_.tuning};
     setup.hosting.listen = doors_.at(Door::peers).factory();
     setup.local_stores[machine_.region] = reach_store();
     GODWIT_CO_TRY(group_, co_await sim::open_group(context_, std::move(setup)));

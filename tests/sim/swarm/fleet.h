@@ -8,6 +8,7 @@
 
 #include "coordination/owner_directory.h"
 #include "godwit/types.h"
+#include "sim/core.h"
 #include "sim/network.h"
 #include "sim/node_world.h"
 #include "sim/sim_etcd.h"
@@ -30,6 +31,7 @@ class Fleet {
     std::uint32_t shards = 2;
     Mode mode = Mode::semi_sync;
     OnInsufficientAcks on_insufficient_acks = OnInsufficientAcks::fail;
+    sim::LogTuning tuning = {};
   };
 
   class Process;

@@ -24,7 +24,7 @@ class FarNodeTest : public ScriptedTest {
   void SetUp() override {
     ScriptedTest::SetUp();
     // The simulator gives each process a random read preference.
-    while (!primary_role(far()).requests()->should_forward(group::RequestKind::download)) {
+    while (!far().replicas().requests()->should_forward(group::RequestKind::download)) {
       run(cluster_.stop(far()));
       run(cluster_.start(far()));
       settle();
@@ -34,7 +34,7 @@ class FarNodeTest : public ScriptedTest {
     EXPECT_EQ(at_far({"GET", "/docs/k"}).body, "first");
   }
 
-  sim::Cluster::Node& far() { return cluster_.node_of("b"); }
+  sim::Cluster::Node& far() { return node("b"); }
   void start_at_far(S3Request request) {
     sending_.spawn(store_result(far().s3->send(std::move(request)), received_));
   }
@@ -69,8 +69,6 @@ class RoundTrips : public FarNodeTest {
 
   /// Sends `request`, which must take one round trip to the primary and `more` others.
   S3Response expect_trips(int more, const S3Request& request, unsigned status = 200) {
-    // A target that is reading the feed can begin to download a write before its push arrives.
-    if (more > 0) wait(5 * kRoundTrip);
     const MonoTime begun = world_.mono_now();
     const S3Response response = at_far(request);
     EXPECT_LE((world_.mono_now() - begun) / kRoundTrip, 1 + more)
@@ -109,13 +107,12 @@ TEST_P(RoundTrips, a_request_takes_one_round_trip_and_its_commits) {
   expect_trips(0, {"HEAD", version});
   expect_trips(0, {"GET", "/docs/x", "", {{"range", "bytes=-1"}}}, 206);
   expect_trips(0, {"GET", "/docs/absent"}, 404);
-  // The upload is closed after the object's commit.
-  expect_trips(2 * commit, {"POST", upload, test::completion_xml({part.header("ETag")})});
+  expect_trips(commit, {"POST", upload, test::completion_xml({part.header("ETag")})});
   expect_trips(commit, {"DELETE", create_upload()}, 204);
 
   expect_trips(commit, {"DELETE", "/docs/y"}, 204);
-  // A protection commits in every mode, and an `async` target must first read a cut.
-  expect_trips(2 - commit, {"DELETE", version}, 204);
+  // A protection commits in every mode.
+  expect_trips(1, {"DELETE", version}, 204);
   expect_trips(commit, {"POST", "/docs?delete", "<Delete><Object><Key>m</Key></Object></Delete>"});
 }
 
@@ -141,7 +138,8 @@ TEST_P(CompletionTrips, the_target_assembles_the_object_without_a_request_to_the
       etags.push_back(send_unjudged({"PUT", target, part}).header("ETag"));
       whole += part;
     }
-    expect_trips(2, {"POST", upload, test::completion_xml(etags)});
+    expect_trips(1, {"POST", upload, test::completion_xml(etags)});
+    for (const char* const store : {"a", "b"}) ASSERT_TRUE(installs(store, "docs/m", whole));
     const GetResult copy = result_of(cluster_.store("b").get(context_, "docs/m", {})).value();
     const ObjectInfo original = result_of(cluster_.store("a").head(context_, "docs/m")).value();
     EXPECT_EQ(copy.info.metadata.user, original.metadata.user);
@@ -160,21 +158,21 @@ TEST_P(FarFailover, a_completion_continues_through_a_switchover) {
     start_at_far(prepare_upload(body));
     wait(delay);
     const MoveOptions options{.to = cluster_.primary() == "a" ? "c" : "a"};
-    EXPECT_TRUE(result_of(primary_role(primary_node()).move_primary(context_, options)));
+    EXPECT_TRUE(move_primary(cluster_.primary(), options));
     EXPECT_EQ(finish_at_far().summary(), "200");
     EXPECT_EQ(content(), body);
     settle();
   }
 }
 
-// The next two tests fail if a completion saves its second commit (decision 48).
-
 TEST_P(FarFailover, an_upload_stays_open_until_its_object_is_committed) {
   const S3Request complete = prepare_upload("parts");
-  for (const char* const target : {"b", "c"}) cluster_.rejected(target)["docs/k"] = Code::internal;
-  EXPECT_THAT(at_far(complete).body, testing::HasSubstr("<Error>"));
+  isolate_only_a();
+  const auto complete_at_a = [&]() -> Task<S3Response> {
+    co_return co_await node("a").s3->send(complete);
+  };
+  EXPECT_THAT(result_of(complete_at_a()).value().body, testing::HasSubstr("<Error>"));
   fail_over();
-  for (const char* const target : {"b", "c"}) cluster_.rejected(target).clear();
   EXPECT_EQ(send_unjudged(complete).element("ETag"), test::multipart_etag({"parts"}));
   EXPECT_EQ(content(), "parts");
 }
@@ -190,7 +188,7 @@ TEST_P(FarFailover, an_acknowledged_completion_has_closed_its_upload_at_the_next
 }
 
 TEST_P(FarFailover, a_listing_at_a_silent_primary_waits_for_the_next_primary) {
-  cluster_.freeze(cluster_.node_of("a"), 30s);
+  cluster_.freeze(node("a"), 30s);
   EXPECT_EQ(at_far({"GET", "/docs"}).element("Key"), "k");
   wait(30s);
 }
@@ -208,16 +206,14 @@ TEST_P(FarFence, a_request_that_arrives_after_its_failure_has_no_effect) {
 }
 
 TEST_P(FarFence, a_slow_request_outlasts_its_first_permit) {
-  start_at_far(prepare_upload("slow"));
-  cluster_.set_stalled("b", true);
-  wait(7s);
-  cluster_.set_stalled("b", false);
-  EXPECT_EQ(finish_at_far().summary(), "200");
-  EXPECT_EQ(content(), "slow");
+  const std::string body(100 * kKiB, 'x');
+  body_delays_["b"] = 7s;
+  EXPECT_EQ(at_far({"PUT", "/docs/k", body}).summary(), "200");
+  EXPECT_TRUE(content() == body);
 }
 
 TEST_P(FarFence, a_node_executes_requests_itself_if_the_primary_has_no_gateway) {
-  primary_role(cluster_.node_of("a")).requests()->set_handler(nullptr);
+  node("a").replicas().requests()->set_handler(nullptr);
   EXPECT_EQ(at_far({"PUT", "/docs/new", "body", {{"if-none-match", "*"}}}).summary(), "200");
   EXPECT_EQ(at_far({"GET", "/docs/new"}).body, "body");
 }
@@ -231,16 +227,16 @@ TEST_P(FarFence, a_policy_applies_at_once_at_the_node_that_set_it) {
   EXPECT_EQ(at_far({"GET", "/docs/k"}).body, "first");
 }
 
-/// The target's store takes writes only after a delay.
+/// The target's store takes bodies only after a delay.
 class SlowTarget : public FarNodeTest {
  protected:
+  SlowTarget() { cluster_.options().tuning.max_inline_size = 0; }
+
   /// Expects an early response that has at least two spaces per second, from the third second on.
   S3Response send_slowly(S3Request request) {
-    cluster_.set_stalled("b", true);
-    start_at_far(std::move(request));
-    wait(6s);
-    cluster_.set_stalled("b", false);
-    const S3Response response = finish_at_far();
+    body_delays_["b"] = 6s;
+    const S3Response response = at_far(std::move(request));
+    body_delays_["b"] = 0s;
     EXPECT_EQ(response.summary(), "200");
     EXPECT_THAT(response.body, testing::HasSubstr(std::string(8, ' ') + "<"));
     return response;
@@ -262,9 +258,8 @@ TEST_P(SlowTarget, a_part_and_a_copy_keep_their_clients_alive_and_lose_no_header
 
 TEST_P(FarFence, a_part_that_fails_after_its_early_response_is_not_acknowledged) {
   const std::string upload = create_upload();
-  cluster_.set_stalled("b", true);
+  body_delays_["b"] = 2min;
   EXPECT_EQ(at_far({"PUT", upload + "&partNumber=1", "part"}).summary(), "200 truncated");
-  cluster_.set_stalled("b", false);
 }
 
 }  // namespace

@@ -149,7 +149,7 @@ class Judge {
     for (const auto& [name, operations] : buckets_) {
       // The home group holds a part of a roaming bucket's state in any case.
       if (!expectations_.failovers.empty() && !name.starts_with(kRoamingPrefix))
-        ordered_[stream_of(name)].push_back(
+        ordered_[name].push_back(
             subject_of("bucket " + name, BucketModel{&exemptions_}, operations));
     }
     for (const auto& [id, operations] : access_keys_) {
@@ -174,16 +174,11 @@ class Judge {
   /// Returns true if a failover may undo a setting that was visible, but never acknowledged. Only
   /// the search for recovery points can then explain the bucket.
   [[nodiscard]] bool may_lose_setting(const Operations& operations) const {
-    if (!expectations_.recovers_per_bucket || expectations_.failovers.empty()) return false;
+    if (expectations_.failovers.empty()) return false;
     return std::ranges::any_of(operations, [this](const Operation* each) {
       return each->request.key.empty() && !each->is_decided() &&
              each->start < expectations_.failovers.back().time;
     });
-  }
-
-  /// Returns a name that is the same for all buckets that share their recovery points.
-  [[nodiscard]] std::string stream_of(const std::string& bucket) const {
-    return expectations_.recovers_per_bucket || bucket.starts_with(kRoamingPrefix) ? bucket : "";
   }
 
   [[nodiscard]] Failovers failovers_of(const std::string& bucket) const {
@@ -284,18 +279,6 @@ class Judge {
       }
     }
     model.hindsight = KeyModel::Hindsight::of(keys_.at({bucket, key}));
-    // The rollback of a lost write repeats the key's version, and so races with a conditional put.
-    // The history omits the deletes of lifecycle rules, and any fault can lose such a delete.
-    const Failovers failovers = failovers_of(bucket);
-    for (const Operation* const operation : keys_.at({bucket, key})) {
-      if (!operation->got("ConditionalRequestConflict")) continue;
-      const bool may_lose_expiry =
-          model.expires_after && operation->end >= expectations_.first_fault;
-      const bool may_lose_write = !failovers.empty() && operation->end >= failovers.front().time;
-      if ((may_lose_expiry || may_lose_write) &&
-          exemptions_.excuse(Exemption::conflict_with_rollback))
-        model.hindsight.raced.insert(operation);
-    }
     const auto is_early = [&](const Operation* operation) {
       return operation->start < versioned_since;
     };
@@ -318,7 +301,7 @@ class Judge {
     if (failovers_of(bucket).empty()) return check(name, model, operations);
     JudgedSubject subject = subject_of(name, model, operations);
     subject.may_expire = model.expires_after.has_value();
-    ordered_[stream_of(bucket)].push_back(std::move(subject));
+    ordered_[bucket].push_back(std::move(subject));
   }
 
   template <class Model>
@@ -355,7 +338,7 @@ class Judge {
   std::map<std::pair<std::string, std::string>, Operations> keys_;  ///< by bucket and key
   std::map<std::string, Operations> buckets_;
   std::map<std::string, Operations> access_keys_;
-  /// The subjects that share recovery points, by `stream_of`.
+  /// The subjects that share recovery points, by bucket. Each bucket advances on its own.
   std::map<std::string, std::vector<JudgedSubject>> ordered_;
   std::vector<Violation> violations_;
 };

@@ -46,8 +46,6 @@ struct Expectations {
   Failovers failovers = {};
   Failovers home_failovers = {};  ///< of the home group, which affect only the roaming buckets
   Archive archive = {};
-  /// On the log, each bucket advances on its own, and has its own recovery points (decision 85).
-  bool recovers_per_bucket = false;
 };
 
 /// Checks the history of each key, bucket and access key against the reference model (model.h).

@@ -26,7 +26,7 @@ class StaleReads : public ScriptedTest {
   test::S3Response ask(const std::string& store, test::S3Request request) {
     request.connection.close_after = 1s;
     const auto send = [&]() -> Task<test::S3Response> {
-      co_return co_await cluster_.node_of(store).s3->send(std::move(request));
+      co_return co_await node(store).s3->send(std::move(request));
     };
     return result_of(send()).value();
   }
@@ -68,9 +68,9 @@ TEST_P(StaleReads, cost_no_round_trip_and_end_during_a_partition) {
 }
 
 TEST_P(StaleReads, every_node_reports_the_round_trip_and_the_local_reads_of_each_target) {
-  for (const sim::Cluster::Node& node : cluster_.nodes()) {
-    for (const TargetStatus& target : node.replicas().status().targets) {
-      EXPECT_GE(target.round_trip, kRoundTrip) << node.name << " on " << target.name;
+  for (const sim::Cluster::Node& each : cluster_.nodes()) {
+    for (const TargetStatus& target : each.replicas().status().targets) {
+      EXPECT_GE(target.round_trip, kRoundTrip) << each.name << " on " << target.name;
       EXPECT_LT(target.round_trip, 2 * kRoundTrip);
       EXPECT_TRUE(target.reads_locally);
     }
@@ -78,7 +78,7 @@ TEST_P(StaleReads, every_node_reports_the_round_trip_and_the_local_reads_of_each
 }
 
 TEST_P(StaleReads, a_freeze_does_not_extend_the_bound) {
-  cluster_.freeze(cluster_.node_of("b"), kBound + 1s);
+  cluster_.freeze(node("b"), kBound + 1s);
   put("new");
   set_reachable("b", false);
   wait(kBound);
@@ -87,7 +87,7 @@ TEST_P(StaleReads, a_freeze_does_not_extend_the_bound) {
 }
 
 TEST_P(StaleReads, a_failover_neither_extends_the_bound_nor_shows_a_failed_write) {
-  interrupt({Verb::put, "docs", "k", "", "failed"}, "failed");
+  interrupt({Verb::put, "docs", "k", "", "failed"});
   const std::string target = cluster_.primary() == "b" ? "c" : "b";
   reconnect_all();
   for (int i = 0; i < 20; ++i, wait(200ms)) EXPECT_NE(read_at("a"), "failed");
@@ -107,7 +107,7 @@ INSTANTIATE_TEST_SUITE_P(, SyncStaleReads, Values(Variant{.mode = Mode::sync}),
 TEST_P(SyncStaleReads, never_show_an_uncommitted_write) {
   cluster_.set_stalled("c", true);
   start({Verb::put, "docs", "k", "", "new"});
-  ASSERT_TRUE(until([this] { return holds("b", "docs/k", "new"); }));
+  ASSERT_TRUE(until_changed("b"));
   wait(500ms);
   EXPECT_NE(read_at("b"), "new");
   cluster_.set_stalled("c", false);
@@ -121,13 +121,12 @@ INSTANTIATE_TEST_SUITE_P(, JoiningReads,
 TEST_P(JoiningReads, return_no_object_that_was_deleted_before_the_primary_knew_the_store) {
   const sim::Cluster::Names all{"a", "b", "d"};
   for (const char* const store : {"d", "b"})
-    ASSERT_TRUE(result_of(cluster_.reconfigure(cluster_.node_of(store), all)));
-  run(cluster_.start(cluster_.node_of("d")));
-  ASSERT_TRUE(until([this] { return holds("d", "docs/k", "old"); }));
-  wait(5s);
+    ASSERT_TRUE(result_of(cluster_.reconfigure(node(store), all)));
+  run(cluster_.start(node("d")));
+  wait(10s);
   must({Verb::remove, "docs", "k"});
   wait(1min);  // "a" collects the tombstone
-  ASSERT_TRUE(result_of(cluster_.reconfigure(cluster_.node_of("a"), all)));
+  ASSERT_TRUE(result_of(cluster_.reconfigure(node("a"), all)));
   EXPECT_FALSE(until([this] { return read_at("d") == "old"; }, 20s));
   bring_back();
 }
@@ -177,8 +176,7 @@ TEST_P(LeasedReads, cost_no_round_trip_and_show_each_acknowledged_write) {
   EXPECT_LT(time_for("b", {"GET", "/docs/k"}), kRoundTrip);
   EXPECT_LT(time_for("b", {"HEAD", "/docs/k"}), kRoundTrip);
   EXPECT_GE(time_for("b", {"GET", "/docs?list-type=2"}), kRoundTrip);
-  for (const TargetStatus& target : primary_node().replicas().status().targets)
-    EXPECT_TRUE(target.reads_locally);
+  for (const TargetStatus& target : status().targets) EXPECT_TRUE(target.reads_locally);
   for (const char* const content : {"second", "third"}) {
     put(content);
     EXPECT_EQ(read_at("b"), content);
@@ -187,9 +185,9 @@ TEST_P(LeasedReads, cost_no_round_trip_and_show_each_acknowledged_write) {
 
 TEST_P(LeasedReads, end_before_a_pause_lets_writes_commit_without_the_holder) {
   set_reachable("b", false);
-  ASSERT_TRUE(result_of(primary_role(primary_node()).pause_target(context_, "b")));
+  ASSERT_TRUE(result_of(primary_node().group->targets().pause(context_, "b")));
   expect_no_stale_read();
-  EXPECT_GT(world_.marks().count("a change of the members waits for a read lease"), 0U);
+  EXPECT_GT(world_.marks().count("a leader waits for the end of a read lease"), 0U);
 }
 
 TEST_P(LeasedReads, end_during_a_partition_and_resume_afterwards) {
@@ -201,7 +199,7 @@ TEST_P(LeasedReads, end_during_a_partition_and_resume_afterwards) {
 }
 
 TEST_P(LeasedReads, are_not_extended_by_a_freeze) {
-  cluster_.freeze(cluster_.node_of("b"), 5s);
+  cluster_.freeze(node("b"), 5s);
   set_reachable("b", false);
   expect_no_stale_read();
   EXPECT_NE(read_at("b"), "old");

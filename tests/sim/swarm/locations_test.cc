@@ -18,7 +18,7 @@ class Locations : public ScriptedTest {
  protected:
   /// Does only the first step of a creation.
   void create_without_pointer(const replica::CreateBucket& request) {
-    ASSERT_TRUE(result_of(primary_role(primary_node()).apply(context_, "new/", request, {})));
+    ASSERT_TRUE(result_of(primary_node().replicas().apply(context_, "new/", request, {})));
   }
 
   /// Gives the name "new" to a bucket in another group while "c" is frozen. Returns the status of
@@ -26,7 +26,7 @@ class Locations : public ScriptedTest {
   Status send_after_move(const char* from, const char* to, Request request) {
     must(creation(from));
     settle();
-    cluster_.freeze(cluster_.node_of("c"), 30s);
+    cluster_.freeze(node("c"), 30s);
     wait(10s);
     must({Verb::delete_bucket, "new"});
     must(creation(to));
@@ -84,17 +84,16 @@ TEST_P(Locations, a_name_that_has_moved_does_not_look_deleted) {
 
 // The home group is often idle, so no later write makes its nodes report their positions again.
 TEST_P(Locations, an_idle_group_reports_no_lag_after_a_power_loss) {
-  sim::Cluster::Node& node = cluster_.node_of("c");
   const auto has_no_lag = [&] {
-    const GroupStatus status = node.home.replicas().status();
-    return std::ranges::all_of(status.targets, &TargetStatus::caught_up);
+    const GroupStatus home = node("c").home.replicas().status();
+    return std::ranges::all_of(home.targets, &TargetStatus::caught_up);
   };
   for (int round = 0; round < 4; ++round) {
     must(creation(kLocation));
     must({Verb::delete_bucket, "new"});
     wait(1s);
-    run(cluster_.kill(node, Crash::power));
-    run(cluster_.start(node));
+    run(cluster_.kill(node("c"), Crash::power));
+    run(cluster_.start(node("c")));
     ASSERT_TRUE(until(has_no_lag, 30s));
   }
 }

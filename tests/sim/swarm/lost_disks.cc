@@ -10,8 +10,8 @@
 #include "sim/linearizability.h"
 #include "sim/swarm/dice.h"
 #include "sim/swarm/inspection.h"
-#include "sim/swarm/one_store.h"
 #include "sim/swarm/programs.h"
+#include "sim/swarm/store_checks.h"
 
 namespace godwit::swarm {
 namespace {
@@ -60,7 +60,7 @@ Programs::Options programs_of(const Plan& plan, Story& story) {
   if (plan.has(Ingredient::late_writes)) options.late = 0.02;
   if (plan.has(Ingredient::distance)) options.round_trip = 100ms;
   if (plan.has(Ingredient::clock_skew)) options.clock_skew = 20s;
-  if (plan.is_on_log()) options.log_core = draw_tuning(plan);
+  options.tuning = draw_tuning(plan);
   return options;
 }
 
@@ -72,7 +72,6 @@ class JobSeries {
 
   Report run() {
     if (!world_.run(play())) violate("the run never ends");
-    if (programs_.has_reused_write_id()) violate("a write ID is reused");
     return {std::move(violations_), story_.text(), world_.trace(), world_.marks(),
             story_.exemptions()};
   }
@@ -110,7 +109,7 @@ class JobSeries {
     require("start", started, must_read());
     if (started) {
       co_await work();
-      if (job_.is_last && plan_.is_on_log()) co_await read_review_items();
+      if (job_.is_last) co_await read_review_items();
       if (job_.dies_before_close) programs_.kill();
       require("close", co_await programs_.close(job_.drain_for), must_read());
     }
@@ -327,8 +326,6 @@ class JobSeries {
       const Contents other = (co_await programs_.contents(store)).value();
       if (other != objects)
         violate("the stores differ", fmt::format("a has {}; {} has {}", objects, store, other));
-      const Contents archive = (co_await programs_.contents(store, archive_folder())).value();
-      for (const auto& [name, value] : archive) archived_.insert(digest_of(value));
     }
     std::set<std::string> keys;
     for (const auto& [key, value] : objects) keys.insert(key);

@@ -85,12 +85,7 @@ int main(int argc, char** argv) {
   }
   fmt::print("group: {}\ningredients: {}\n", plan->shape(), to_text(plan->enabled));
   std::fflush(stdout);  // the run may crash
-  Report report = run_any(*plan, detail);
-  for (const auto& [exemption, count] : report.exemptions.uses()) {
-    if (plan->is_on_log() && is_removed_by_log(exemption))
-      report.violations.push_back(
-          {"the log needs an exemption of the old core", std::string(name_of(exemption))});
-  }
+  const Report report = run_any(*plan, detail);
   for (const auto& [path, times] : report.coverage_marks) fmt::print("mark: {} {}\n", times, path);
   fmt::print("{}trace: {:016x}\nevents:{}\n", report.exemptions.text(), report.trace, report.story);
   for (const auto& [rule, details] : report.violations)

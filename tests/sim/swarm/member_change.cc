@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "sim/swarm/dice.h"
-#include "sim/swarm/inspection.h"
 
 namespace godwit::swarm {
 
@@ -111,7 +110,6 @@ bool MemberChange::holds_writes_at_risk(const std::string& group) const {
   if (!plan_.has_primary() || plan_.mode != Mode::async) return false;
   const Node& node = cluster_.node_of(cluster_.primary(group));
   if (!node.is_up) return false;
-  if (!plan_.is_on_log()) return may_hold_writes_at_risk(node.runner(group), leaving_);
   const GroupStatus status = node.runner(group).replicas().status();
   const TargetStatus* const target = sim::find_target(status, leaving_);
   return target != nullptr && target->standing == Standing::behind && !target->is_leaving;
@@ -123,9 +121,6 @@ asio::awaitable<void> MemberChange::move_primary_away(const std::string& group) 
   // A node that has restarted without the leaving store asks for that store in its config.
   for (Node& other : cluster_.nodes()) {
     if (!other.is_up || other.world->is_frozen() || other.config.contains(leaving_)) continue;
-    // On the log, the status has a stand-in for such a store.
-    if (!plan_.is_on_log() && sim::has_store(other.runner(group).replicas().status(), leaving_))
-      continue;
     sim::Cluster::Names stores = other.config;
     stores.insert(leaving_);
     if (co_await cluster_.reconfigure(other, stores)) reloads_[other.name] = start_;

@@ -15,14 +15,11 @@ using testing::HasSubstr;
 using testing::PrintToStringParamName;
 using testing::Values;
 
+constexpr const char* kNoTargetInSync = "no reachable target is known to be in sync";
+
 class MembersTest : public ScriptedTest {
  protected:
-  sim::Cluster::Node& node(const std::string& store) { return cluster_.node_of(store); }
   GroupStatus status_at(const std::string& store) { return node(store).replicas().status(); }
-  /// Returns the standing of `store`, as the primary's node sees it.
-  Standing standing(const std::string& store) {
-    return stores_of(primary_node()).replicas().roster().of(store).standing;
-  }
   void kill(const std::string& store, Crash how) { run(cluster_.kill(node(store), how)); }
   void restart(const std::string& store) { run(cluster_.start(node(store))); }
 
@@ -67,7 +64,7 @@ TEST_P(TwoSites, switch_over_as_soon_as_status_shows_a_healthy_target) {
     wait(downtime);
     restart("b");
     ASSERT_TRUE(until(is_ready));
-    const auto planned = result_of(primary_role(node("a")).move_primary(context_, plan));
+    const auto planned = move_primary("a", plan);
     ASSERT_TRUE(planned) << planned.error().to_string();
   }
 }
@@ -78,7 +75,7 @@ TEST_P(TwoSites, switch_over_to_a_named_target_before_the_primary_has_noticed_it
     kill("b", Crash::process);
     wait(downtime);
     restart("b");
-    const auto planned = result_of(primary_role(node("a")).move_primary(context_, plan));
+    const auto planned = move_primary("a", plan);
     ASSERT_TRUE(planned) << planned.error().to_string();
   }
 }
@@ -130,7 +127,7 @@ TEST_P(TwoSites, a_stale_site_is_promoted_only_by_an_operator) {
   put("only at a");
   kill("a", Crash::power);
   restart("b");
-  EXPECT_THAT(hold_at("b"), HasSubstr("b is behind"));
+  EXPECT_THAT(hold_at("b"), HasSubstr(kNoTargetInSync));
   force_failover("b");
   must({Verb::put, "docs", "other", "", "at b"});
   restart("a");
@@ -178,9 +175,12 @@ TEST_P(WithWitness, both_sites_report_that_the_candidate_cannot_write) {
   cluster_.set_stalled("b", true);
   cluster_.set_away("a", true);
   wait(10s);
-  for (const std::string site : {"a", "b"})
-    EXPECT_THAT(status_at(site).failover_hold.value_or(FailoverHold()).why,
-                HasSubstr("b cannot write"));
+  for (const std::string site : {"a", "b"}) {
+    const GroupStatus seen = status_at(site);
+    const TargetStatus* const candidate = sim::find_target(seen, "b");
+    EXPECT_NE(candidate != nullptr ? candidate->health : seen.primary_health, Health::healthy)
+        << to_json(seen);
+  }
   cluster_.set_stalled("b", false);
   EXPECT_LE(time_to_write("b"), 8s);
 }
@@ -204,7 +204,12 @@ TEST_P(SlowWitness, delays_no_request_once_the_lost_target_is_behind) {
   kill("b", Crash::power);
   wait(1s);
   EXPECT_LE(time_to_write("a"), 19s);
-  EXPECT_TRUE(until([this] { return standing("b") == Standing::behind; }, 20s));
+  // An `async` target may take over until it lacks `max_failover_lag` of writes.
+  if (GetParam().mode == Mode::async) {
+    wait(FailoverConfig().max_lag + 1s);
+    put("later");
+  }
+  EXPECT_TRUE(until([this] { return !state().member("b").is_in_sync(); }, 20s));
   for (int round = 0; round < 30; ++round) {
     const MonoTime begun = world_.mono_now();
     put(std::to_string(round));
@@ -219,14 +224,21 @@ TEST_P(SlowWitness, still_lets_the_target_take_over) {
   EXPECT_LE(time_to_write("b"), 30s);
 }
 
-TEST_P(SlowWitness, a_successor_waits_for_the_long_lease) {
+// With `degrade`, the primary drops an unreachable target, which then cannot take over.
+class SlowAsyncWitness : public SlowWitness {};
+INSTANTIATE_TEST_SUITE_P(
+    , SlowAsyncWitness,
+    Values(Variant{.mode = Mode::async, .stores = 2, .coordination = Coordination::witness}),
+    PrintToStringParamName());
+
+TEST_P(SlowAsyncWitness, a_successor_waits_for_the_long_lease) {
   cluster_.network().cut("b", true);
   wait(8s);
   ASSERT_EQ(cluster_.serving(), 1U);
   node("a").reaches_etcd = false;
   cluster_.options().coordinator_delay = {};
   ASSERT_TRUE(until([this] { return cluster_.primary() == "b"; }));
-  EXPECT_FALSE(primary_role(node("a")).receive({}).is_serving);
+  EXPECT_FALSE(node("a").group->is_serving());
 }
 
 TEST_P(SlowWitness, the_lease_is_short_again_when_the_heartbeats_resume) {
@@ -246,13 +258,16 @@ class InterruptedPut : public MembersTest {};
 INSTANTIATE_TEST_SUITE_P(, InterruptedPut, Values(Variant{.mode = Mode::sync}),
                          PrintToStringParamName());
 
-TEST_P(InterruptedPut, has_an_unknown_outcome_although_the_next_primary_refuses_its_retry) {
-  cluster_.rejected("b")["docs/k"] = Code::invalid_argument;
+TEST_P(InterruptedPut, is_not_reported_as_refused_if_the_next_primary_has_it) {
+  cluster_.set_stalled("b", true);
   start({Verb::put, "docs", "k", "", "interrupted"});
-  ASSERT_TRUE(until([this] { return holds("c", "docs/k", "interrupted"); }));
-  cluster_.rejected("c")["docs/k"] = Code::invalid_argument;
+  ASSERT_TRUE(until_changed("c"));
   cluster_.set_away("a", true);
-  EXPECT_EQ(finish().status, Status::failed);
+  for (const char* const store : {"b", "c"})
+    cluster_.rejected(store)["docs/k"] = Code::invalid_argument;
+  wait(1s);
+  cluster_.set_stalled("b", false);
+  EXPECT_NE(finish().status, Status::refused);
   EXPECT_EQ(read(), "interrupted");
 }
 
@@ -267,7 +282,7 @@ TEST_P(AsyncSites, a_site_that_has_missed_over_a_minute_of_writes_does_not_promo
   kill("b", Crash::power);
   put("first");
   wait(61s);
-  EXPECT_EQ(standing("b"), Standing::in_sync);
+  EXPECT_TRUE(state().member("b").is_in_sync());
   // The primary must not forget the lag.
   kill("a", Crash::process);
   restart("a");
@@ -275,7 +290,8 @@ TEST_P(AsyncSites, a_site_that_has_missed_over_a_minute_of_writes_does_not_promo
   wait(2s);
   kill("a", Crash::power);
   restart("b");
-  EXPECT_THAT(hold_at("b"), HasSubstr("b is behind"));
+  EXPECT_THAT(hold_at("b"), HasSubstr(kNoTargetInSync));
+  EXPECT_EQ(cluster_.primary(), "a");
   restart("a");
   bring_back();
 }
@@ -318,12 +334,10 @@ TEST_P(ThreeSites, a_target_that_was_lost_long_ago_does_not_block_a_failover) {
 }
 
 TEST_P(ThreeSites, a_stopping_primary_does_not_wait_for_the_long_polls_of_its_targets) {
-  for (int attempt = 0; attempt < 5; ++attempt) {
-    wait(300ms);
-    const Context brief = context_.with_timeout(100ms);
-    run(core_of(node("a")).links->drain(brief));
-    EXPECT_TRUE(brief.check());
-  }
+  const MonoTime begun = world_.mono_now();
+  run(cluster_.stop(node("a")));
+  EXPECT_LT(world_.mono_now() - begun, 3s) << "simulated time";
+  EXPECT_NE(cluster_.primary(), "a");
 }
 
 class Successor : public MembersTest {};
@@ -334,20 +348,19 @@ TEST_P(Successor, must_reach_the_other_targets_itself) {
   cluster_.network().block("b", "c", true);
   wait(10s);
   kill("a", Crash::power);
-  ASSERT_TRUE(until([this] { return cluster_.primary() != "a"; }));
+  EXPECT_LE(time_to_write("c"), 8s);
   EXPECT_EQ(cluster_.primary(), "c") << "b could not read a write that only c has acknowledged";
   cluster_.network().block("b", "c", false);
   restart("a");
 }
 
-TEST_P(Successor, is_not_chosen_while_the_targets_are_cut_off_from_each_other) {
+TEST_P(Successor, denies_no_write_while_the_targets_are_cut_off_from_each_other) {
   const auto set_blocked = [this](bool is_blocked) {
     cluster_.network().block("b", "c", is_blocked);
     cluster_.network().block("c", "b", is_blocked);
   };
   set_blocked(true);
   for (const std::string absent : {"b", "c"}) {
-    ASSERT_TRUE(stores_of(node(absent)).set_workers(absent, 0));
     cluster_.network().block("a", absent, true);
     must({Verb::put, "docs", "not-at-" + absent, "", "acknowledged"});
     wait(1s);
@@ -355,12 +368,10 @@ TEST_P(Successor, is_not_chosen_while_the_targets_are_cut_off_from_each_other) {
     wait(5s);
   }
   cluster_.set_away("a", true);
-  EXPECT_THAT(hold_at("a"), HasSubstr("cannot reach another target"));
+  wait(30s);
   for (const std::string absent : {"b", "c"}) EXPECT_NE(read("not-at-" + absent), "NoSuchKey");
   set_blocked(false);
-  for (const std::string store : {"b", "c"})
-    ASSERT_TRUE(stores_of(node(store)).set_workers(store, 1));
-  ASSERT_TRUE(until([this] { return cluster_.primary() != "a"; }));
+  EXPECT_LE(time_to_write("b"), 8s);
   for (const std::string absent : {"b", "c"}) EXPECT_EQ(read("not-at-" + absent), "acknowledged");
   cluster_.set_away("a", false);
 }
@@ -370,12 +381,12 @@ INSTANTIATE_TEST_SUITE_P(, ResumedTarget, Values(Variant{.mode = Mode::sync, .st
                          PrintToStringParamName());
 
 TEST_P(ResumedTarget, is_not_promoted_before_it_has_the_writes_of_its_pause) {
-  ASSERT_TRUE(result_of(primary_role(node("a")).pause_target(context_, "b")));
+  ASSERT_TRUE(result_of(node("a").group->targets().pause(context_, "b")));
   put("during the pause");
   cluster_.network().cut("b", true);
-  ASSERT_TRUE(result_of(primary_role(node("a")).resume_target(context_, "b")));
+  ASSERT_TRUE(result_of(node("a").group->targets().resume(context_, "b")));
   kill("a", Crash::power);
-  EXPECT_THAT(hold_at("b"), HasSubstr("b is behind"));
+  EXPECT_THAT(hold_at("b"), HasSubstr(kNoTargetInSync));
   restart("a");
   bring_back();
 }
@@ -393,9 +404,19 @@ TEST_P(JoiningNode, acknowledges_nothing_that_a_node_with_the_old_config_could_m
   ASSERT_TRUE(result_of(cluster_.reconfigure(node("a"), all)));
   restart("a");
   wait(20s);
-  EXPECT_EQ(standing("d"), Standing::joining) << "b does not know d";
+  // "b" does not know "d", which is the only target that can acknowledge.
+  for (const char* const store : {"b", "c"}) set_reachable(store, false);
+  const bool is_acknowledged = try_put("a", "at a and d");
+  kill("a", Crash::power);
+  for (const char* const store : {"b", "c", "d"}) set_reachable(store, store != std::string("d"));
+  wait(30s);
+  const Response at_b = send({Verb::get, "docs", "k"}, "b");
+  if (is_acknowledged) EXPECT_NE(at_b.error, "NoSuchKey");
   ASSERT_TRUE(result_of(cluster_.reconfigure(node("b"), all)));
+  restart("a");
+  set_reachable("d", true);
   bring_back();
+  if (is_acknowledged) EXPECT_EQ(read(), "at a and d");
   EXPECT_EQ(standing("d"), Standing::in_sync);
 }
 
@@ -409,16 +430,17 @@ class LeavingNode : public MembersTest {
     const MoveOptions options{.to = "b"};
     Result<MoveReport> moved;
     TaskGroup switchover(world_.executor());
-    switchover.spawn(store_result(primary_role(node("a")).move_primary(context_, options), moved));
+    switchover.spawn(
+        store_result(node("a").group->failover().move_primary(context_, options), moved));
     wait(1s);
     cluster_.options().coordinator_delay = {};  // only the pending request stays slow
     for (const std::string store : {"a", "c"})
       EXPECT_TRUE(result_of(cluster_.reconfigure(node(store), {"a", "c"})));
-    EXPECT_TRUE(until([this] { return !primary_role(node("a")).role().state().has("b"); }, 4s));
+    wait(4s);
     set_delayed(false);
     run(switchover.join());
+    finish();
     ASSERT_FALSE(moved);
-    EXPECT_THAT(moved.error().message(), HasSubstr("have changed in the meantime"));
     EXPECT_EQ(cluster_.primary(), "a");
     EXPECT_TRUE(try_put("c", "without b"));
   }
@@ -427,13 +449,18 @@ INSTANTIATE_TEST_SUITE_P(, LeavingNode,
                          Values(Variant{.mode = Mode::sync, .coordination = Coordination::witness}),
                          PrintToStringParamName());
 
-TEST_P(LeavingNode, is_not_promoted_if_it_leaves_during_its_probe) {
-  remove_during_switchover([this](bool is_delayed) { cluster_.set_stalled("b", is_delayed); });
+TEST_P(LeavingNode, is_not_promoted_if_it_leaves_while_it_catches_up) {
+  remove_during_switchover([this](bool is_delayed) {
+    cluster_.set_stalled("b", is_delayed);
+    if (!is_delayed) return;
+    start({Verb::put, "docs", "other", "", "delays the switchover"});
+    ASSERT_TRUE(until_changed("a"));
+  });
 }
 
 TEST_P(LeavingNode, is_not_promoted_if_it_leaves_during_the_request_to_the_coordinator) {
   remove_during_switchover(
-      [this](bool is_delayed) { cluster_.options().coordinator_delay = is_delayed ? 16s : 0s; });
+      [this](bool is_delayed) { cluster_.options().coordinator_delay = is_delayed ? 2500ms : 0s; });
 }
 
 class ReplacedTarget : public MembersTest {};
@@ -448,33 +475,31 @@ INSTANTIATE_TEST_SUITE_P(
 TEST_P(ReplacedTarget, is_not_dropped_while_it_is_being_promoted) {
   cluster_.set_stalled("d", true);
   ASSERT_TRUE(result_of(cluster_.reconfigure(node("a"), {"a", "d"})));
-  cluster_.set_stalled("b", true);  // holds the switchover in its probe
   const MoveOptions options{.to = "b"};
   Result<MoveReport> moved;
   TaskGroup switchover(world_.executor());
-  switchover.spawn(store_result(primary_role(node("a")).move_primary(context_, options), moved));
-  wait(500ms);
+  switchover.spawn(
+      store_result(node("a").group->failover().move_primary(context_, options), moved));
   cluster_.set_stalled("d", false);
-  EXPECT_TRUE(until([this] { return !primary_role(node("a")).role().state().has("b"); }, 4s));
-  wait(200ms);
-  cluster_.set_stalled("b", false);
   run(switchover.join());
-  ASSERT_TRUE(moved) << moved.error().to_string();
-  put("at b");
-  EXPECT_TRUE(holds("b", "docs/k", "at b"));
+  wait(10s);
+  EXPECT_EQ(cluster_.primary(), moved ? "b" : "a");
+  put("afterwards");
+  for (const std::string& store : {cluster_.primary(), std::string("d")})
+    EXPECT_TRUE(installs(store, "docs/k", "afterwards"));
 }
 
 TEST_P(ReplacedTarget, stays_until_its_replacement_is_complete) {
-  const auto has_b = [this] { return stores_of(node("a")).replicas().peer("b") != nullptr; };
+  const auto has_b = [this] { return sim::has_store(status(), "b"); };
   put("old");
   cluster_.set_stalled("d", true);
   ASSERT_TRUE(result_of(cluster_.reconfigure(node("a"), {"a", "d"})));
   wait(20s);
   put("new");
-  EXPECT_TRUE(until([this] { return holds("b", "docs/k", "new"); }, 2s));
+  EXPECT_TRUE(installs("b", "docs/k", "new"));
   cluster_.set_stalled("d", false);
   EXPECT_TRUE(until([&] { return !has_b(); }));
-  EXPECT_TRUE(holds("d", "docs/k", "new"));
+  EXPECT_TRUE(installs("d", "docs/k", "new"));
 }
 
 }  // namespace

@@ -7,22 +7,11 @@
 #include <utility>
 
 #include "sim/disk_image.h"
-#include "sim/swarm/inspection.h"
 #include "sim/swarm/operation.h"
 
 namespace godwit::swarm {
 
 using namespace std::chrono_literals;
-
-namespace {
-
-/// Returns true if a new primary can read the victim's objects during the fault.
-bool leaves_store_readable(Ingredient fault) {
-  return fault == Ingredient::cut_from_etcd || fault == Ingredient::store_stalls ||
-         fault == Ingredient::catalog_errors || fault == Ingredient::catalog_full;
-}
-
-}  // namespace
 
 Nemesis::Nemesis(World& world, const Plan& plan, sim::Cluster& cluster, Story& story,
                  std::function<void()> after_fault)
@@ -33,30 +22,10 @@ Nemesis::Nemesis(World& world, const Plan& plan, sim::Cluster& cluster, Story& s
       after_fault_(std::move(after_fault)),
       member_change_(world, plan, cluster, story) {
   cluster.on_change([this](const std::string& store) {
-    watch_primary();
-    if (plan_.has(Ingredient::leaving)) watch_leaving_store();
     if (store != watched_store_) return;
     ++changes_;
     changed_.notify_all();
   });
-}
-
-void Nemesis::watch_leaving_store() {
-  if (!plan_.is_on_log() && omits_in_sync_store(cluster_, primary_)) are_failovers_clean_ = false;
-}
-
-/// With a third store, a new primary must read that store's changes, and then tell the coordinator.
-void Nemesis::watch_primary() {
-  if (std::exchange(primary_, cluster_.primary()) == cluster_.primary() || plan_.is_on_log())
-    return;
-  const Duration takeover = 2s + 4 * cluster_.options().coordinator_delay;
-  if (cluster_.stores().size() > 2 && now() + takeover > victim_returns_)
-    are_failovers_clean_ = false;
-  if (has_pending_copy(cluster_)) are_failovers_clean_ = false;
-  // A slow copy can keep the commits that a primary has inherited from its targets until the next
-  // failover.
-  if (plan_.has(Ingredient::slow_transfers) && needs_former_primary(cluster_))
-    are_failovers_clean_ = false;
 }
 
 asio::awaitable<void> Nemesis::run() {
@@ -105,7 +74,6 @@ asio::awaitable<void> Nemesis::play(const Episode& episode, Dice dice) {
   if (plan_.has(Ingredient::mid_request)) co_await until_changed(victim, changes, 1500ms);
   story_.add(fmt::format("{} of {}", name_of(episode.fault), victim));
   const Dice for_successor{dice.next()};
-  victim_returns_ = leaves_store_readable(episode.fault) ? now() : episode.end;
   co_await inject(episode.fault, victim, dice);
   after_fault_();
   if (hits_primary && plan_.has(Ingredient::repeated_failovers)) {
@@ -145,15 +113,11 @@ asio::awaitable<void> Nemesis::inject(Ingredient fault, const std::string& store
     case Ingredient::blackout: co_await lose_power_everywhere(); break;
     case Ingredient::takeover:
       co_await cluster_.kill(node, dice.chance(50) ? Crash::process : Crash::power);
-      victim_returns_ = now() + dice.between(0s, 4s);
-      co_await wait_until(victim_returns_);
+      co_await wait_until(now() + dice.between(0s, 4s));
       story_.add("another machine serves " + store);
       if (!node.is_up && !node.config.empty()) co_await restart(node);
       break;
-    case Ingredient::freeze:
-      victim_returns_ = now() + dice.between(1s, 10s);
-      cluster_.freeze(node, victim_returns_ - now());
-      break;
+    case Ingredient::freeze: cluster_.freeze(node, dice.between(1s, 10s)); break;
     case Ingredient::cut_from_nodes: cluster_.network().cut(node.name, true); break;
     case Ingredient::cut_from_etcd: node.reaches_etcd = false; break;
     case Ingredient::cut_off:
@@ -189,9 +153,6 @@ asio::awaitable<void> Nemesis::inject(Ingredient fault, const std::string& store
 asio::awaitable<void> Nemesis::fail_over_in_catch_up(const std::string& primary,
                                                      const std::string& target, Dice& dice) {
   const std::vector<std::string> stores = member_change_.running_stores();
-  // G3 does not cover a target that lacks a write which another target has acknowledged.
-  const bool may_have_gap = !plan_.is_on_log() && plan_.mode == Mode::semi_sync &&
-                            stores.size() > 2 && is_out_of_order(cluster_, target);
   for (const std::string& each : stores) set_isolated(each, true);
   set_isolated(primary, false);
   co_await wait_until(now() + dice.between(5s, 8s));
@@ -200,7 +161,6 @@ asio::awaitable<void> Nemesis::fail_over_in_catch_up(const std::string& primary,
   co_await until_changed(target, 1 + dice.below(16), 5s);
   if (cluster_.primary() != primary || running_node_of(primary) == nullptr) co_return;
   Exemptions& exemptions = story_.exemptions();
-  if (may_have_gap && exemptions.excuse(Exemption::gap_in_target)) co_return;
   if (target == MemberChange::kJoiningStore && exemptions.excuse(Exemption::incomplete_target))
     co_return;
   // A store that leaves during its outage never returns, so no archive would get its writes.
@@ -211,7 +171,6 @@ asio::awaitable<void> Nemesis::fail_over_in_catch_up(const std::string& primary,
   } else {
     set_isolated(primary, true);
   }
-  are_failovers_clean_ = false;
   for (int attempt = 0; attempt < 6; ++attempt) {
     co_await wait_until(now() + dice.between(0s, 1s));
     Node* const survivor = running_node_of(target);
@@ -224,7 +183,7 @@ asio::awaitable<void> Nemesis::fail_over_in_catch_up(const std::string& primary,
 /// meet an unsynced file.
 asio::awaitable<void> Nemesis::crash(Node& node, Crash how, Dice& dice) {
   ++crashes_;
-  if (double& late = cluster_.options().late; plan_.is_on_log() && late > 0 && dice.chance(50)) {
+  if (double& late = cluster_.options().late; late > 0 && dice.chance(50)) {
     // The last writes of the process arrive after its death.
     const double usual = std::exchange(late, 1);
     co_await wait_until(now() + dice.between(0ms, 200ms));
@@ -303,7 +262,6 @@ asio::awaitable<void> Nemesis::replace_successor(std::string former, Duration en
 asio::awaitable<void> Nemesis::move_primary(Node& node, MoveOptions options) {
   co_await node.world->until_running();
   const Context context = Context(*node.world).with_timeout(10s);
-  if (options.kind == MoveKind::failover) are_failovers_clean_ = false;
   const auto moved = co_await node.group->failover().move_primary(context, options);
   story_.add(fmt::format("the operator moves the primary at {}: {}", node.name,
                          moved ? "done" : moved.error().message()));
@@ -354,8 +312,6 @@ asio::awaitable<void> Nemesis::restart(Node& node) {
     co_await crash_in_recovery(node);
   lose_data_dir(node);
   co_await cluster_.start(node);
-  // A primary can drop an omitted store from the group's state before any store changes.
-  if (plan_.has(Ingredient::leaving)) watch_leaving_store();
 }
 
 asio::awaitable<void> Nemesis::heal() {

@@ -26,21 +26,16 @@ class Nemesis {
   [[nodiscard]] asio::awaitable<void> run();
   /// Waits until the change of the members is complete. Returns false if it never completes.
   [[nodiscard]] asio::awaitable<bool> finish_member_change();
-  /// Ends the only node's process in any way, and starts another one.
+  /// Ends the first node's process in any way, and starts another one.
   [[nodiscard]] asio::awaitable<void> replace_process();
-  /// Returns the number of kills and power losses in a group of one store.
+  /// Returns the number of kills and power losses.
   [[nodiscard]] std::size_t crashes() const { return crashes_; }
   /// Returns the time of the first fault or change of the members, or `Duration::max()`.
   [[nodiscard]] Duration first_fault() const { return first_fault_; }
-  /// Returns false if a new primary may have met the former primary before it could record that it
-  /// holds every commit, or if a failover was forced.
-  [[nodiscard]] bool are_failovers_clean() const { return are_failovers_clean_; }
 
  private:
   using Node = sim::Cluster::Node;
 
-  void watch_primary();
-  void watch_leaving_store();
   [[nodiscard]] asio::awaitable<void> play(const Episode& episode, Dice dice);
   [[nodiscard]] asio::awaitable<void> until_changed(std::string store, std::size_t changes,
                                                     Duration limit);
@@ -69,9 +64,6 @@ class Nemesis {
   std::function<void()> after_fault_;
   MemberChange member_change_;
   Duration first_fault_ = Duration::max();
-  bool are_failovers_clean_ = true;
-  std::string primary_ = cluster_.primary();  ///< as of the last change of any store
-  Duration victim_returns_{};                 ///< from the latest fault
   std::string watched_store_;
   std::size_t changes_ = 0;  ///< of `watched_store_`
   ConditionVariable changed_;

@@ -8,6 +8,7 @@
 #include "sim/linearizability.h"
 #include "sim/swarm/dice.h"
 #include "sim/swarm/fleet.h"
+#include "sim/swarm/store_checks.h"
 #include "support/sim/sim_world.h"
 #include "support/store_calls.h"
 
@@ -25,7 +26,8 @@ Fleet::Options fleet_of(const Plan& plan) {
   Dice dice(plan.seed, "fleet");
   Fleet::Options options{.regions = {{"a", 2 + dice.below(2)}, {"b", 2}},
                          .shards = dice.chance(50) ? 2U : 3U,
-                         .mode = plan.mode};
+                         .mode = plan.mode,
+                         .tuning = draw_tuning(plan)};
   if (plan.stores == 3) options.regions["c"] = 1;
   if (plan.has(Ingredient::degrade)) options.on_insufficient_acks = OnInsufficientAcks::degrade;
   return options;

@@ -106,8 +106,8 @@ constexpr auto kIngredients = std::to_array<IngredientRow>({
     {"narrow_links", 10},
     {"one_store", 0},
     {"local_targets", 0},
-    {"log_nodes", 0, kEtcd},
-    {"log_mesh", 0},
+    {"nodes", 0, kEtcd},
+    {"no_primary", 0},
     {"data_dir_lost", 0},
     {"crash_in_recovery", 0},
     {"no_conditions", 0},
@@ -189,13 +189,10 @@ void prepare_amnesia(Plan& plan) {
     drawn.erase(while_running);
 }
 
-/// Removes the ingredients that the log does not have yet, and adds those that only the log has.
-void prepare_log_nodes(Plan& plan, const Ingredients& required) {
+/// Draws what happens to the stores and the catalogs of a group with several stores.
+void prepare_stores(Plan& plan, const Ingredients& required) {
   using enum Ingredient;
-  if (!required.contains(log_nodes) && !required.contains(log_mesh)) return;
-  for (const Ingredient each : {shards, takeover, direct_writer}) {
-    if (!required.contains(each)) plan.drawn.erase(each);
-  }
+  if (!required.contains(direct_writer)) plan.drawn.erase(direct_writer);
   for (const Ingredient each : {data_dir_lost, no_conditions, no_copies}) {
     if (Dice(plan.seed, name_of(each)).chance(25)) plan.drawn.insert(each);
   }
@@ -335,7 +332,7 @@ Plan draw_strict(std::uint64_t seed, const Ingredients& required) {
             .stores = dice.chance(70) ? 2U : 3U,
             .has_node_per_store = dice.chance(75),
             .drawn = required};
-  plan.has_node_per_store |= required.contains(log_nodes);
+  plan.has_node_per_store |= required.contains(nodes);
   plan.drawn.insert({strict, narrow_links, large_upload, busy_link});
   for (const Ingredient each : {versions, multipart}) {
     if (dice.chance(25)) plan.drawn.insert(each);
@@ -426,9 +423,10 @@ Plan draw_local_targets(std::uint64_t seed, const Ingredients& required) {
   plan.stores = 2 + dice.below(2);
   Ingredients& drawn = plan.drawn;
   std::erase_if(drawn, [&](Ingredient each) {
-    constexpr std::array kUnbuilt{one_store, folder_deleted, while_running, direct_writer,
-                                  shared_keys};
-    return (is_episode(each) || std::ranges::count(kUnbuilt, each) > 0) && !required.contains(each);
+    constexpr std::array kExcluded{one_store, folder_deleted, while_running, direct_writer,
+                                   shared_keys};
+    return (is_episode(each) || std::ranges::count(kExcluded, each) > 0) &&
+           !required.contains(each);
   });
   for (Episode& episode : plan.episodes) {
     if (!required.contains(episode.fault) && dice.chance(60)) episode.fault = dice.any_of(kFaults);
@@ -447,6 +445,21 @@ Plan draw_local_targets(std::uint64_t seed, const Ingredients& required) {
   prepare_lossy_failovers(plan);
   plan.enabled = drawn;
   return plan;
+}
+
+Ingredient draw_shape(std::uint64_t seed) {
+  const std::size_t percentile = Dice(seed, "shape").below(100);
+  if (percentile < 55) return Ingredient::nodes;
+  if (percentile < 77) return Ingredient::local_targets;
+  return percentile < 92 ? Ingredient::no_primary : Ingredient::one_store;
+}
+
+/// Returns true if `required` names that shape, or names no shape and a fault of a single node.
+bool needs_one_store(const Ingredients& required) {
+  using enum Ingredient;
+  if (required.contains(nodes) || required.contains(no_primary)) return false;
+  return required.contains(one_store) || required.contains(crash_in_recovery) ||
+         required.contains(shared_keys);
 }
 
 }  // namespace
@@ -478,12 +491,11 @@ Result<Ingredients> parse_ingredients(std::string_view text) {
 }
 
 Plan Plan::draw(std::uint64_t seed, const Ingredients& required) {
+  if (required.empty()) return draw(seed, {draw_shape(seed)});
   if (required.contains(Ingredient::lost_disks)) return draw_jobs(seed, required);
   if (required.contains(Ingredient::second_writer)) return draw_writers(seed, required);
   if (required.contains(Ingredient::local_targets)) return draw_local_targets(seed, required);
-  if (required.lower_bound(Ingredient::one_store) != required.lower_bound(Ingredient::strict) &&
-      !required.contains(Ingredient::log_nodes) && !required.contains(Ingredient::log_mesh))
-    return draw_one_store(seed, required);
+  if (needs_one_store(required)) return draw_one_store(seed, required);
   if (required.contains(Ingredient::directories) && !required.contains(Ingredient::power_loss)) {
     Ingredients more = required;
     more.insert(Ingredient::power_loss);
@@ -496,7 +508,7 @@ Plan Plan::draw(std::uint64_t seed, const Ingredients& required) {
   Dice dice{seed};
   Plan plan{.seed = seed};
   draw_group(dice, plan);
-  if (required.contains(Ingredient::log_mesh))
+  if (required.contains(Ingredient::no_primary))
     plan.topology = Dice(seed, "mesh").chance(60) ? Topology::multi_primary : Topology::leaderless;
   for (const Ingredient each : required) {
     const int needs = kIngredients[std::to_underlying(each)].needs;
@@ -506,7 +518,7 @@ Plan Plan::draw(std::uint64_t seed, const Ingredients& required) {
   }
   plan.drawn = required;
   draw_ingredients(plan);
-  prepare_log_nodes(plan, required);
+  prepare_stores(plan, required);
   prepare_amnesia(plan);
   draw_episodes(dice, plan);
   for (const Ingredient each : required) {

@@ -95,11 +95,12 @@ enum class Ingredient : std::uint8_t {
   distance,        ///< nodes are 100 ms apart
   short_timeouts,  ///< see `Cluster::short_timeouts`
   narrow_links,    ///< the links between the sites have a low rate, and bodies stream
-  // Groups on the log (one_store.h), and what only they have. Never drawn by chance.
+  // The shapes of a group. A plan that requires no ingredient has exactly one of them.
   one_store,
-  local_targets,      ///< one process serves two or three stores
-  log_nodes,          ///< each store has a node of its own
-  log_mesh,           ///< the group has no primary
+  local_targets,  ///< one process serves two or three stores
+  nodes,          ///< a group with a primary has several nodes
+  no_primary,     ///< the group is multi-primary or leaderless
+  // Faults and conditions whose chances depend on the shape.
   data_dir_lost,      ///< most starts find no catalog, or an outdated one
   crash_in_recovery,  ///< an opening is interrupted, and the process dies soon after the next one
   no_conditions,      ///< the store has no conditional writes
@@ -129,7 +130,7 @@ inline constexpr Shard kSimulatedShard{1, 2};
 /// Longer than `max_failover_lag`, and than every timeout of a request.
 inline constexpr Duration kSlowTransfer = std::chrono::seconds(100);
 
-/// The largest inline body in most runs with one store. Half of the puts have about this size.
+/// The largest inline body in most runs. Half of the puts have about this size.
 inline constexpr Bytes kSmallInlineLimit = 100;
 
 /// One fault. Times count from the start of the run.
@@ -165,11 +166,6 @@ struct Plan {
   [[nodiscard]] bool has(Ingredient ingredient) const { return enabled.contains(ingredient); }
   [[nodiscard]] bool has_primary() const { return topology == Topology::primary_replica; }
   [[nodiscard]] bool has_one_store() const { return stores == 1; }
-  /// Returns true if the group runs on the log, even if the ingredient for that is left out.
-  [[nodiscard]] bool is_on_log() const {
-    return has_one_store() || drawn.contains(Ingredient::local_targets) ||
-           drawn.contains(Ingredient::log_nodes) || drawn.contains(Ingredient::log_mesh);
-  }
   /// Returns true if the run ends with one store less, and the others must serve.
   [[nodiscard]] bool loses_store() const {
     return has(Ingredient::primary_lost) || has(Ingredient::target_lost) ||

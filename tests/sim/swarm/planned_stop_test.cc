@@ -13,18 +13,17 @@ using testing::Values;
 
 class PlannedStopTest : public ScriptedTest {
  protected:
+  PlannedStopTest() { cluster_.options().tuning.max_inline_size = 0; }
   void SetUp() override {
     ScriptedTest::SetUp();
     put("old");
     settle();
   }
-  sim::Cluster::Node& node(const std::string& store) { return cluster_.node_of(store); }
   void stop(const std::string& store) { run(cluster_.stop(node(store))); }
   void restart(const std::string& store) { run(cluster_.start(node(store))); }
-  /// Makes the targets' copies of "docs/k" fail, although their stores pass all checks.
+  /// Makes the targets' copies of all bodies fail, although their stores pass all checks.
   void delay_copies() {
-    for (const std::string store : {"b", "c"})
-      cluster_.rejected(store) = {{"docs/k", Code::throttled}, {"docs/new", Code::throttled}};
+    for (const std::string store : {"b", "c"}) refuse_bodies(store, "docs/", Code::throttled);
   }
   void resume_copies() {
     for (const std::string store : {"b", "c"}) cluster_.rejected(store).clear();
@@ -44,8 +43,8 @@ class PlannedStopTest : public ScriptedTest {
     MemoryBody body(content);
     const transfer::Incoming incoming{.body = &body, .size = content.size()};
     const Context context(*node("a").world);
-    ASSERT_TRUE(result_of(
-        primary_role(node("a")).put(context, "docs/new", incoming, {.mode = Mode::async})));
+    ASSERT_TRUE(
+        result_of(node("a").replicas().put(context, "docs/new", incoming, {.mode = Mode::async})));
   }
 };
 
@@ -86,7 +85,7 @@ TEST_P(PlannedStop, targets_that_were_down_do_not_take_over_when_they_start_firs
 }
 
 TEST_P(PlannedStop, a_kill_during_the_drain_loses_nothing) {
-  primary_role(node("a")).planned_stop().begin();
+  node("a").group->shutdown().begin();
   delay_copies();
   put("acknowledged");
   wait(1s);
@@ -164,38 +163,38 @@ TEST_P(PlannedStopWithCommits, keeps_a_write_that_has_asked_for_a_weaker_mode) {
   stop("a");
   resume_copies();
   expect_no_failover();
-  EXPECT_TRUE(holds("b", "docs/new", "acknowledged"));
+  EXPECT_TRUE(installs("b", "docs/new", "acknowledged", 2min));
 }
 
 TEST_P(PlannedStopWithCommits, keeps_a_weaker_write_of_an_earlier_process) {
   delay_copies();
   put_without_waiting("acknowledged");
-  run(cluster_.kill(node("a"), Crash::process));
-  restart("a");
+  restart_in_place({"a"}, Crash::process);
   wait(5s);
   ASSERT_EQ(cluster_.primary(), "a");
   stop("a");
   resume_copies();
   expect_no_failover();
-  EXPECT_TRUE(holds("b", "docs/new", "acknowledged"));
+  EXPECT_TRUE(installs("b", "docs/new", "acknowledged", 2min));
 }
 
 TEST_P(PlannedStopWithCommits, keeps_a_weaker_write_that_arrives_during_a_drain_that_is_killed) {
-  primary_role(node("a")).planned_stop().begin();
+  node("a").group->shutdown().begin();
   delay_copies();
   put_without_waiting("acknowledged");
   wait(1s);
   run(cluster_.kill(node("a"), Crash::process));
   resume_copies();
   expect_no_failover();
-  EXPECT_TRUE(holds("b", "docs/new", "acknowledged"));
+  EXPECT_TRUE(installs("b", "docs/new", "acknowledged", 2min));
 
+  EXPECT_TRUE(until([this] { return !state().veto.is_set; }));
   run(cluster_.kill(node("a"), Crash::process));
   expect_failover();
 }
 
 TEST_P(PlannedStopWithCommits, a_kill_during_the_drain_leaves_the_targets_ready_to_take_over) {
-  primary_role(node("a")).planned_stop().begin();
+  node("a").group->shutdown().begin();
   put("committed");
   wait(1s);
   run(cluster_.kill(node("a"), Crash::process));

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "coordination/local_coordinator.h"
 #include "sim/node_world.h"
 #include "sim/region.h"
 #include "store/layers/forwarding.h"
@@ -76,9 +75,7 @@ struct Programs::Process {
   kv::SimEngine engine;
   CancelSource ended;
   bool is_killed = false;
-  std::unique_ptr<Coordinator> coordinator;
   std::unique_ptr<sim::SimGroup> group;
-  std::map<std::string, std::uint64_t> first_counters;
 };
 
 Programs::Programs(SimWorld& world, Options options, const Programs* other)
@@ -139,24 +136,17 @@ Task<void> Programs::open() {
                       .diverged_writes = options_.diverged_writes,
                       .detection = options_.detection}};
   config.configured_primary = options_.stores.front();
-  GODWIT_CO_TRY(process.coordinator, co_await LocalCoordinator::open(context, config.data_dir));
   sim::GroupSetup setup{.config = std::move(config),
-                        .program = sim::Program::library,
                         .engine = process.engine,
                         .to_nodes = network_.of("program"),
                         .log = *options_.log,
                         .background = Context(process.world).with_cancel(process.ended.token()),
-                        .coordinator = process.coordinator.get()};
+                        .tuning = options_.tuning};
   for (const std::string& name : options_.stores) {
     setup.config.stores.push_back({.name = name, .region = name});
     setup.local_stores[name] = reach(name);
   }
-  auto opening = options_.log_core
-                     ? sim::open_log_group(context, std::move(setup), *options_.log_core)
-                     : sim::open_group(context, std::move(setup));
-  GODWIT_CO_TRY(process.group, co_await std::move(opening));
-  group().expect_loss_of_data_dir();  // as the library's Owner does
-  process.first_counters = group().last_write_ids();
+  GODWIT_CO_TRY(process.group, co_await sim::open_group(context, std::move(setup)));
   co_return Result<void>();
 }
 
@@ -177,16 +167,9 @@ Task<void> Programs::close(Duration drain_for) {
       if (!co_await draining.sleep(20ms)) break;
     }
     process.ended.cancel();
-    for (const auto& [id, last] : group().last_write_ids()) {
-      const std::uint64_t first = process.first_counters[id];
-      has_reused_write_id_ |= first < std::min(last, issued_[id]);
-      issued_[id] = std::max(issued_[id], last);
-    }
     closed = co_await group().close();
     process.group.reset();
   }
-  if (process.coordinator) GODWIT_CO_CHECK(co_await process.coordinator->close());
-  process.coordinator.reset();
   kill_at_ = 0;
   co_return is_killed() ? Result<void>() : closed;
 }

@@ -29,7 +29,7 @@ class Programs {
     Duration clock_skew{};  ///< maximum difference between the clocks of two programs
     LogSink* log = &null_log();
     std::optional<Code> put_error = {};  ///< if set, every store fails every PUT with this code
-    std::optional<sim::LogTuning> log_core = {};  ///< if set, the programs use the log
+    sim::LogTuning tuning = {};
   };
   enum class Disk : std::uint8_t { empty, kept };
 
@@ -70,8 +70,6 @@ class Programs {
                                                                   std::string prefix = "");
   /// Returns the number of requests of the latest program, including the pages of listings.
   [[nodiscard]] std::size_t requests() const { return requests_; }
-  /// Returns true if a program has issued a write ID that an earlier program had issued.
-  [[nodiscard]] bool has_reused_write_id() const { return has_reused_write_id_; }
 
  private:
   struct Process;
@@ -93,8 +91,6 @@ class Programs {
   std::size_t disks_ = 0;
   std::size_t requests_ = 0;
   std::size_t kill_at_ = 0;
-  std::map<std::string, std::uint64_t> issued_;  ///< the last write ID of each replica
-  bool has_reused_write_id_ = false;
 };
 
 }  // namespace godwit::swarm

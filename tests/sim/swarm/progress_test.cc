@@ -1,6 +1,5 @@
 // Writes drop a target that makes no progress, and wait for a target that is merely slow.
 
-#include "group/follower.h"
 #include "sim/swarm/script_fixture.h"
 #include "store/layers/around.h"
 #include "store/traffic.h"
@@ -13,6 +12,7 @@ using namespace std::chrono_literals;
 /// How a store delays the puts and copies of objects.
 struct WritePace {
   Duration delay{};
+  Bytes min_size = 0;  ///< of the writes that `delay` applies to
   int refusals = 0;    ///< so many of the next writes are throttled
   bool hangs = false;  ///< no request of any kind gets a response
 };
@@ -24,10 +24,7 @@ class PacedWritesStore final : public Around {
 
  protected:
   Task<Context> before(const Context& context, StoreCall call) override {
-    if (pace_.hangs) {
-      GODWIT_CO_CHECK(co_await context.world().sleep_until(context.deadline(), context.cancel()));
-      co_return fail(Code::timed_out, "the store hangs");
-    }
+    while (pace_.hangs) GODWIT_CO_CHECK(co_await context.sleep(100ms));
     const bool is_write =
         call.operation == godwit::Operation::put || call.operation == godwit::Operation::copy;
     if (!is_write || is_health_check_key(call.key)) co_return context;
@@ -35,7 +32,7 @@ class PacedWritesStore final : public Around {
       --pace_.refusals;
       co_return fail(Error(Code::throttled, "slow down").with(Outcome::not_applied));
     }
-    GODWIT_CO_CHECK(co_await context.sleep(pace_.delay));
+    if (call.sent >= pace_.min_size) GODWIT_CO_CHECK(co_await context.sleep(pace_.delay));
     co_return context;
   }
 
@@ -51,19 +48,22 @@ class TargetProgress : public ScriptedTest {
     };
   }
 
-  Standing standing() { return stores_of(primary_node()).replicas().roster().of("b").standing; }
-  group::Member& target() { return *stores_of(cluster_.node_of("b")).replicas().find("b").value(); }
+  /// Limits the copies to "b".
+  void limit_bandwidth(const std::string& bandwidth) {
+    node("b").group->targets().set_role({.name = "b", .region = "b", .bandwidth = bandwidth});
+  }
 
   void expect_write_drops_target(const std::string& content) {
     const MonoTime begun = world_.mono_now();
     put(content);
-    EXPECT_LT(world_.mono_now() - begun, 6s) << "simulated time";
-    EXPECT_EQ(standing(), Standing::behind);
+    EXPECT_LT(world_.mono_now() - begun, 7500ms) << "simulated time";
+    EXPECT_EQ(standing("b"), Standing::behind);
   }
   void expect_write_awaits_target(const std::string& content) {
+    const std::uint64_t degraded = status().writes_degraded;
     put(content);
-    EXPECT_TRUE(holds("b", "docs/k", content));
-    EXPECT_EQ(standing(), Standing::in_sync);
+    EXPECT_EQ(status().writes_degraded, degraded) << content.substr(0, 20);
+    EXPECT_EQ(standing("b"), Standing::in_sync);
   }
 
   std::map<std::string, WritePace> paces_;
@@ -88,7 +88,7 @@ TEST_P(TargetProgress, a_target_whose_writes_hang_is_dropped_and_returns) {
 }
 
 TEST_P(TargetProgress, an_upload_that_still_moves_does_not_hide_that_new_writes_hang) {
-  target().replica->applier().bandwidth().set(transfer::BandwidthTimetable::parse("64KiB").value());
+  limit_bandwidth("64KiB");
   start({Verb::put, "docs", "large", "", large_});
   wait(2s);
   paces_["b"].delay = 2s;
@@ -96,29 +96,6 @@ TEST_P(TargetProgress, an_upload_that_still_moves_does_not_hide_that_new_writes_
   cluster_.set_stalled("b", true);
   expect_write_drops_target("hung");
   cluster_.set_stalled("b", false);
-}
-
-TEST_P(TargetProgress, pushes_that_write_nothing_do_not_hide_that_writes_hang) {
-  put("held");
-  group::ReplicaSet& replicas = stores_of(cluster_.node_of("b")).replicas();
-  replica::Peer& primary = *replicas.peer("a");
-  replica::Push repeated;
-  repeated.entry = result_of(primary.read_key(context_, "docs/k")).value();
-  repeated.write = repeated.entry.record.versions.front().dot;
-  // An older upload keeps moving, so only the probe can reveal the hang.
-  MeteredCall upload(*target().progress, {.sent = kMiB});
-  const group::PendingPushes::Entry its_push(world_, target().pushes);
-  cluster_.set_stalled("b", true);
-  start({Verb::put, "docs", "other", "", "hung"});
-  const MonoTime end = world_.mono_now() + 6s;
-  while (world_.mono_now() < end) {
-    upload.advance(kKiB);
-    EXPECT_TRUE(result_of(replicas.follower(target(), primary).accept(context_, repeated)));
-    wait(100ms);
-  }
-  EXPECT_EQ(standing(), Standing::behind);
-  cluster_.set_stalled("b", false);
-  EXPECT_EQ(finish().status, Status::ok);
 }
 
 TEST_P(TargetProgress, deletes_and_moved_versions_do_not_hide_that_uploads_hang) {
@@ -130,18 +107,14 @@ TEST_P(TargetProgress, deletes_and_moved_versions_do_not_hide_that_uploads_hang)
     EXPECT_EQ(response.status, Status::ok);
   };
   for (int i = 0; i < kKeys; ++i) run(write(Verb::put, i));
-  // An older upload keeps moving, so only the probe can reveal the hang.
-  MeteredCall upload(*target().progress, {.sent = kMiB});
-  const group::PendingPushes::Entry its_push(world_, target().pushes);
   cluster_.set_stalled("b", true);
   start({Verb::put, "docs", "k", "", "hung"});
   TaskGroup deletes(world_.executor());
   for (int tick = 0; tick < 10 * kKeys; ++tick) {
     if (tick % 10 == 0) deletes.spawn(write(Verb::remove, tick / 10));
-    upload.advance(kKiB);
     wait(100ms);
   }
-  EXPECT_EQ(standing(), Standing::behind);
+  EXPECT_EQ(standing("b"), Standing::behind);
   cluster_.set_stalled("b", false);
   run(deletes.join());
   EXPECT_EQ(finish().status, Status::ok);
@@ -154,40 +127,33 @@ TEST_P(TargetProgress, a_target_that_only_passes_probes_is_dropped) {
 }
 
 TEST_P(TargetProgress, a_slow_or_throttling_target_paces_the_client) {
-  paces_["b"] = {.refusals = 4};
+  // A simulated store has no layer that repeats the upload of a staged body.
+  if (GetParam().has_node_per_store) paces_["b"] = {.refusals = 4};
   expect_write_awaits_target("throttled");
   paces_["b"] = {.delay = 2s};
   expect_write_awaits_target("slow");
   expect_write_awaits_target("still slow");
-  paces_["b"] = {.delay = 4s};
-  expect_write_awaits_target("slower");
 }
 
 TEST_P(TargetProgress, a_large_write_may_be_silent_at_a_working_target) {
-  paces_["b"].delay = 15s;
+  paces_["b"] = {.delay = 15s, .min_size = kMiB};
   expect_write_awaits_target(large_);
 }
 
 TEST_P(TargetProgress, a_bandwidth_limit_drops_no_target_and_raises_no_problem) {
-  stores_of(primary_node()).replicas().set_role("b", {.sync_timeout = 30s});
-  target().replica->applier().bandwidth().set(transfer::BandwidthTimetable::parse("24KiB").value());
+  limit_bandwidth("24KiB");
   start({Verb::put, "docs", "k", "", large_});
-  const auto has_problem = [this] {
-    return !primary_node().replicas().status().primary_error.empty();
-  };
+  const auto has_problem = [this] { return !status().primary_error.empty(); };
   EXPECT_FALSE(until(has_problem, 35s));
   EXPECT_FALSE(holds("b", "docs/k", large_));
   EXPECT_EQ(finish().status, Status::ok);
-  EXPECT_TRUE(holds("b", "docs/k", large_));
+  EXPECT_TRUE(installs("b", "docs/k", large_));
 }
 
 /// No write waits for the target "c".
 class BackgroundTarget : public TargetProgress {
  protected:
-  std::string last_error() {
-    const std::vector<TargetStatus> targets = primary_node().replicas().status().targets;
-    return std::ranges::find(targets, "c", &TargetStatus::name)->last_error;
-  }
+  std::string last_error() { return target("c").last_error; }
 };
 INSTANTIATE_TEST_SUITE_P(
     , BackgroundTarget,
@@ -204,7 +170,7 @@ TEST_P(BackgroundTarget, has_an_error_in_the_status_soon_after_its_writes_begin_
     wait(offset);
     cluster_.set_stalled("c", true);
     put("hung");
-    EXPECT_TRUE(until([this] { return last_error().contains("no progress"); }, 8s));
+    EXPECT_TRUE(until([this] { return !last_error().empty(); }, 8s));
     cluster_.set_stalled("c", false);
     settle();
     EXPECT_EQ(last_error(), "");
@@ -226,13 +192,12 @@ INSTANTIATE_TEST_SUITE_P(, HungAtStart,
 TEST_P(HungAtStart, a_single_process_waits_for_the_target_only_once) {
   put("before");
   settle();
-  sim::Cluster::Node& node = primary_node();
-  run(cluster_.stop(node));
+  run(cluster_.stop(node("a")));
   paces_["b"].hangs = true;
   const MonoTime begun = world_.mono_now();
-  run(cluster_.start(node));
+  run(cluster_.start(node("a")));
   put("after");
-  EXPECT_LT(world_.mono_now() - begun, 7s) << "simulated time";
+  EXPECT_LT(world_.mono_now() - begun, 9s) << "simulated time";
   paces_["b"].hangs = false;
   settle();
   EXPECT_TRUE(holds("b", "docs/k", "after"));

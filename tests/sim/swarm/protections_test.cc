@@ -4,7 +4,6 @@
 #include <gmock/gmock.h>
 
 #include "objects/records/data_keys.h"
-#include "repair/review.h"
 #include "sim/swarm/script_fixture.h"
 
 namespace godwit::swarm {
@@ -17,7 +16,7 @@ using objects::Right;
 class HiddenProtection : public ScriptedTest {
  protected:
   objects::AccessKeys& keys_at(const std::string& store) {
-    return cluster_.node_of(store).gateway->registry().keys();
+    return node(store).gateway->registry().keys();
   }
   void create_key(const std::string& store, const std::string& id) {
     ASSERT_TRUE(result_of(keys_at(store).create(id, "")));
@@ -63,9 +62,8 @@ class HiddenProtection : public ScriptedTest {
                        head.header("x-amz-object-lock-retain-until-date"));
   }
   std::vector<std::string> keys_for_review() {
-    const auto page = result_of(repair::review(context_, stores_of(primary_node()), {}));
     std::vector<std::string> keys;
-    for (const ReviewItem& item : page.value().items) keys.push_back(item.key);
+    for (const ReviewItem& item : review()) keys.push_back(item.key);
     return keys;
   }
 
@@ -155,8 +153,8 @@ TEST_P(HiddenProtection, a_locked_version_that_the_new_primary_has_deleted_is_se
 
 TEST_P(HiddenProtection, the_data_key_of_a_set_aside_object_survives) {
   const auto data_keys = [this] {
-    const std::string folder = fmt::format("{}{}/", catalog::kSystemKeys, objects::kDataKeyFolder);
-    return result_of(primary_role(primary_node()).local_view().records(context_, folder))
+    const std::string folder = fmt::format("{}{}/", replica::kSystemKeys, objects::kDataKeyFolder);
+    return result_of(primary_node().replicas().local_view().records(context_, folder))
         .value()
         .size();
   };
@@ -199,7 +197,7 @@ TEST_P(ProtectionAtTarget, takes_effect_although_the_former_primary_never_return
 class FailedProtection : public HiddenProtection {};
 INSTANTIATE_TEST_SUITE_P(, FailedProtection,
                          testing::Values(Variant{.mode = Mode::semi_sync},
-                                         Variant{.mode = Mode::async}),
+                                         Variant{.mode = Mode::sync}),
                          testing::PrintToStringParamName());
 
 TEST_P(FailedProtection, a_lock_that_was_never_committed_is_not_replayed) {
@@ -214,59 +212,49 @@ TEST_P(FailedProtection, a_lock_that_was_never_committed_is_not_replayed) {
   EXPECT_EQ(lock_of(version), "/");
 }
 
-/// Only "a" holds a failed change of an access key. The new primary "b" has changed that key too,
-/// and cannot finish its takeover, because one copy from "c" keeps failing.
-class SlowTakeover : public HiddenProtection {
+/// Only "a" holds a failed change of an access key. The new primary has changed that key too.
+class FailedKeyChange : public HiddenProtection {
  protected:
   void SetUp() override {
     HiddenProtection::SetUp();
     create_key("a", "edited");
     settle();
-    cluster_.rejected("b")["docs/stuck"] = Code::unavailable;
-    must({Verb::put, "docs", "stuck", "", "committed"});
     isolate_only_a();
-    cluster_.node_of("c").reaches_etcd = false;  // only "b" can be promoted
     ASSERT_FALSE(result_of(keys_at("a").allow("edited", {"docs", {Right::list}})));
-    ASSERT_TRUE(until([this] { return primary_role(cluster_.node_of("b")).primary() == "b"; }));
-    set_reachable("c", true);
+    fail_over();
+    ASSERT_EQ(cluster_.primary(), "b");
     wait(5s);
     ASSERT_TRUE(result_of(keys_at("b").deny("edited", {"docs", {Right::write}})));
   }
-  void return_during_takeover() {
+  void expect_quiet_return() {
     set_reachable("a", true);
     wait(30s);
-    EXPECT_TRUE(primary_role(primary_node()).role().state().may_lack_commits);
-    cluster_.rejected("b").clear();
     bring_back();
     EXPECT_THAT(keys_with(Right::list, "a"), testing::IsEmpty());
+    EXPECT_THAT(keys_for_review(), testing::IsEmpty());
   }
 };
-INSTANTIATE_TEST_SUITE_P(, SlowTakeover, testing::Values(Variant{.mode = Mode::semi_sync}),
+INSTANTIATE_TEST_SUITE_P(, FailedKeyChange, testing::Values(Variant{.mode = Mode::semi_sync}),
                          testing::PrintToStringParamName());
 
-TEST_P(SlowTakeover, a_change_that_the_other_target_lacks_needs_no_review) {
-  return_during_takeover();
-  EXPECT_THAT(keys_for_review(), testing::IsEmpty());
+TEST_P(FailedKeyChange, a_change_that_the_other_target_lacks_needs_no_review) {
+  expect_quiet_return();
 }
 
-TEST_P(SlowTakeover, a_change_awaits_review_if_the_other_target_is_unreachable) {
+TEST_P(FailedKeyChange, a_change_needs_no_review_although_the_other_target_is_unreachable) {
   set_reachable("c", false);
-  return_during_takeover();
-  EXPECT_THAT(keys_for_review(), testing::SizeIs(1));
+  expect_quiet_return();
 }
 
-/// A store that is behind has copied a protection that the next primary lacks, and returns before
+/// A store that is behind has received a protection that the next primary lacks, and returns before
 /// the former primary.
 class CopiedProtection : public HiddenProtection {
  protected:
-  const GroupState& state_at(const std::string& store) {
-    return primary_role(cluster_.node_of(store)).role().state();
-  }
   /// Reconnects the isolated `store`, which stays behind because one copy keeps failing.
   void reconnect_behind(const std::string& store) {
-    cluster_.rejected(store)["docs/stuck"] = Code::unavailable;
+    refuse_bodies(store, "docs/stuck", Code::throttled);
     must({Verb::put, "docs", "stuck", "", "committed"});
-    ASSERT_TRUE(until([&] { return state_at(cluster_.primary()).member(store).is_behind(); }));
+    ASSERT_TRUE(until([&] { return !state().member(store).is_in_sync(); }));
     set_reachable(store, true);
   }
   void reach_only(const std::string& survivor) {
@@ -277,27 +265,14 @@ class CopiedProtection : public HiddenProtection {
   }
   void rejoin(const std::string& store) {
     set_reachable(store, true);
-    ASSERT_TRUE(until([&] { return state_at(cluster_.primary()).member(store).is_in_sync(); }));
+    ASSERT_TRUE(until([&] { return standing(store) == Standing::in_sync; }));
   }
   /// Adds a right that reaches "c", which is behind, but not "b". Returns true if acknowledged.
   bool allow_without_b() {
     set_reachable("b", false);
     const auto allowed = result_of(keys_at("a").allow("edited", {"docs", {Right::list}}));
     wait(1s);
-    EXPECT_EQ(records_at("c", "keys/"), records_at("a", "keys/"));
-    EXPECT_NE(records_at("c", "keys/"), records_at("b", "keys/"));
     return allowed.has_value();
-  }
-  /// Returns the versions of the system records in `folder` that `store` holds.
-  std::vector<catalog::Version> records_at(const std::string& store, const std::string& folder) {
-    replica::Peer& peer = *stores_of(cluster_.node_of(store)).replicas().peer(store);
-    const catalog::FeedPage page = result_of(peer.read_feed(context_, 0, 1000)).value();
-    std::vector<catalog::Version> versions;
-    for (const catalog::FeedEntry& row : page.offers) {
-      if (row.key.starts_with(std::string(catalog::kSystemKeys) + folder))
-        versions.insert(versions.end(), row.record.versions.begin(), row.record.versions.end());
-    }
-    return versions;
   }
   void leave_c_behind() {
     create_key("a", "edited");
@@ -307,28 +282,31 @@ class CopiedProtection : public HiddenProtection {
     wait(10s);
   }
 };
-INSTANTIATE_TEST_SUITE_P(, CopiedProtection, testing::Values(Variant{.degrades = true}),
+INSTANTIATE_TEST_SUITE_P(, CopiedProtection,
+                         testing::Values(Variant{.degrades = true, .stages_bodies = true}),
                          testing::PrintToStringParamName());
 
 TEST_P(CopiedProtection, needs_no_review_if_it_has_failed) {
   leave_c_behind();
-  cluster_.node_of("a").reaches_etcd = false;  // "b" stays in sync
+  node("a").reaches_etcd = false;  // "b" stays in sync
   ASSERT_FALSE(allow_without_b());
   reach_only("b");
-  ASSERT_TRUE(until([this] { return state_at("b").primary == "b"; }));
+  ASSERT_TRUE(until([this] { return cluster_.primary() == "b"; }));
   rejoin("c");
   bring_back();
   EXPECT_THAT(keys_with(Right::list, "c"), testing::IsEmpty());
   EXPECT_THAT(keys_for_review(), testing::IsEmpty());
 }
 
-TEST_P(CopiedProtection, awaits_review_if_it_was_acknowledged) {
+TEST_P(CopiedProtection, a_right_that_a_forced_failover_has_lost_stays_lost) {
   leave_c_behind();
   ASSERT_TRUE(allow_without_b());
   reach_only("b");
   force_failover("b");
   rejoin("c");
-  EXPECT_THAT(keys_for_review(), testing::SizeIs(1));
+  bring_back();
+  for (const std::string& store : cluster_.options().stores)
+    EXPECT_THAT(keys_with(Right::list, store), testing::IsEmpty()) << store;
 }
 
 TEST_P(CopiedProtection, a_replayed_lock_is_not_lost_silently_in_the_next_failover) {
@@ -338,14 +316,11 @@ TEST_P(CopiedProtection, a_replayed_lock_is_not_lost_silently_in_the_next_failov
   hold(version);
   promote_b();
   rejoin("c");
-  wait(10min);  // the cooldown of failovers
-  reconnect_behind("a");
   set_reachable("c", false);
-  ASSERT_TRUE(until([this] { return !state_at("b").may_lack_commits; }));
-  cluster_.rejected("a").clear();
-  ASSERT_TRUE(until([this] { return records_at("a", "locks/") == records_at("b", "locks/"); }));
+  rejoin("a");
+  ASSERT_TRUE(until([&] { return lock_of(version) == "ON/"; }));
   reach_only("c");
-  ASSERT_TRUE(until([this] { return state_at("c").primary == "c"; }));
+  force_failover("c");
   rejoin("a");
   bring_back();
   EXPECT_TRUE(lock_of(version) == "ON/" || !keys_for_review().empty());
@@ -357,18 +332,14 @@ INSTANTIATE_TEST_SUITE_P(, SharedProtection, testing::Values(Variant{.mode = Mod
 
 TEST_P(SharedProtection, survives_a_failover_just_after_its_holder_becomes_reachable) {
   settle();
-  cluster_.network().block("b", "a", true);
+  cluster_.network().block("a", "b", true);
   must({Verb::create_bucket, "fresh"});
   cluster_.network().block("b", "c", true);
-  cluster_.node_of("c").reaches_etcd = false;  // only "b" can be promoted
   set_reachable("a", false);
-  const replica::Peer& holder = *stores_of(cluster_.node_of("b")).replicas().peer("c");
-  ASSERT_TRUE(until([&] { return !holder.last_error().empty(); }));
-  wait(1200ms);  // the next poll hangs too, and outlasts the partition
+  wait(3s);
   cluster_.network().block("b", "c", false);
-  ASSERT_TRUE(until([this] { return primary_role(cluster_.node_of("b")).primary() == "b"; }));
-  ASSERT_FALSE(holder.last_error().empty()) << "the poll has recovered before the promotion";
-  cluster_.network().block("b", "a", false);
+  fail_over();
+  cluster_.network().block("a", "b", false);
   must({Verb::put, "fresh", "k", "", "kept"});
   bring_back();
 }

@@ -12,7 +12,7 @@ using namespace std::chrono_literals;
 class PushedRecords : public ScriptedTest {
  protected:
   objects::AccessKeys& keys_at(const std::string& store) {
-    return cluster_.node_of(store).gateway->registry().keys();
+    return node(store).gateway->registry().keys();
   }
   bool accepts(const std::string& store, const std::string& id) {
     return std::ranges::count(keys_at(store).usable(), id, &objects::AccessKey::id) > 0;
@@ -52,7 +52,7 @@ TEST_P(PushedRecords, idle_nodes_neither_fetch_nor_parse_the_settings_of_buckets
   const Bytes with_one_bucket = idle_traffic();
   for (int i = 0; i < 40; ++i) must({Verb::create_bucket, fmt::format("team-{}", i)});
   settle();
-  const objects::Buckets& buckets = cluster_.node_of("b").gateway->registry().buckets();
+  const objects::Buckets& buckets = node("b").gateway->registry().buckets();
   const std::uint64_t generation = buckets.generation();
   EXPECT_GE(generation, 40U);
   EXPECT_LT(idle_traffic(), with_one_bucket * 5 / 4);
@@ -71,7 +71,7 @@ TEST_P(PushedRecords, a_returning_primary_learns_what_changed_in_the_next_epoch)
   EXPECT_FALSE(accepts("c", "leaked"));
   bring_back();
   EXPECT_FALSE(accepts("a", "leaked"));
-  EXPECT_FALSE(cluster_.node_of("a").gateway->registry().buckets().records().contains("old"));
+  EXPECT_FALSE(node("a").gateway->registry().buckets().records().contains("old"));
 }
 
 TEST_P(PushedRecords, a_key_that_is_rolled_back_is_never_accepted) {
@@ -90,8 +90,8 @@ TEST_P(PushedRecords, a_restart_does_not_put_an_uncommitted_key_into_force) {
   interrupt({Verb::create_key, "", "lost", "", "the-secret-of-the-lost-key"});
   wait(5s);
   for (const char* const store : {"a", "b"}) {
-    run(cluster_.kill(cluster_.node_of(store), Crash::process));
-    run(cluster_.start(cluster_.node_of(store)));
+    run(cluster_.kill(node(store), Crash::process));
+    run(cluster_.start(node(store)));
     set_reachable(store, false);
   }
   wait(20s);
@@ -106,7 +106,7 @@ class FolderBucket : public ScriptedTest {
   Result<Receipt> put_directly(const std::string& key, const std::string& content) {
     ViewBody body{as_bytes(content)};
     const transfer::Incoming upload{.body = &body, .size = content.size()};
-    return result_of(primary_role(primary_node()).put(context_.with_timeout(3s), key, upload, {}));
+    return result_of(primary_node().replicas().put(context_.with_timeout(3s), key, upload, {}));
   }
 };
 INSTANTIATE_TEST_SUITE_P(, FolderBucket, testing::Values(Variant{.mode = Mode::sync}),

@@ -47,12 +47,11 @@ INSTANTIATE_TEST_SUITE_P(, FastClock, testing::Values(Variant{Mode::async, 2, tr
                          testing::PrintToStringParamName());
 
 TEST_P(FastClock, versions_are_ordered_by_epoch_before_time) {
-  HybridClock& clock = stores_of(primary_node()).replicas().clock();
-  clock.raise(HybridTime::at(world_.wall_now() + 10min));
+  node("a").world->set_clock_error(5min);
   const std::string first = put("first");
   settle();
   isolate_targets();
-  clock.raise(HybridTime::at(world_.wall_now() + 20min));
+  node("a").world->set_clock_error(10min);
   put("second");
   replace_primary();
   const std::string third = put("third");
@@ -64,7 +63,7 @@ TEST_P(FastClock, versions_are_ordered_by_epoch_before_time) {
 }
 
 /// Commits a put on "a" and "c", and promotes "b" while both are unreachable.
-class IncompleteTakeover : public ScriptedTest {
+class ForcedTakeover : public ScriptedTest {
  protected:
   void SetUp() override {
     ScriptedTest::SetUp();
@@ -72,38 +71,37 @@ class IncompleteTakeover : public ScriptedTest {
     settle();
     set_reachable("b", false);
     put("committed");
-    for (const char* const store : {"a", "c"})
-      run(cluster_.kill(cluster_.node_of(store), Crash::process));
+    for (const char* const store : {"a", "c"}) run(cluster_.kill(node(store), Crash::process));
     wait(10s);
     set_reachable("b", true);
     force_failover("b");
     ASSERT_TRUE(holds("b", "docs/k", "old"));
   }
   void rejoin(const std::string& store) {
-    run(cluster_.start(cluster_.node_of(store)));
-    EXPECT_TRUE(until([&] {
-      return stores_of(primary_node()).replicas().roster().of(store).standing == Standing::in_sync;
-    }));
+    run(cluster_.start(node(store)));
+    EXPECT_TRUE(until([&] { return standing(store) == Standing::in_sync; }));
   }
 };
-INSTANTIATE_TEST_SUITE_P(, IncompleteTakeover,
+INSTANTIATE_TEST_SUITE_P(, ForcedTakeover,
                          testing::Values(Variant{.degrades = true},
                                          Variant{.versioning = "Enabled", .degrades = true}),
                          testing::PrintToStringParamName());
 
-TEST_P(IncompleteTakeover, the_former_primary_stands_in_for_a_target_that_never_returns) {
+TEST_P(ForcedTakeover, the_former_primary_brings_the_commit_of_a_target_that_never_returns) {
   rejoin("a");
-  EXPECT_EQ(read(), "committed");
+  EXPECT_EQ(read(), "old");
+  EXPECT_TRUE(is_set_aside("committed"));
   must({Verb::list_versions, "docs", "k"});
 }
 
-TEST_P(IncompleteTakeover, a_restarted_primary_takes_the_commits_of_a_target_that_fell_behind) {
+TEST_P(ForcedTakeover, a_restarted_primary_sets_aside_the_commits_of_a_target_that_fell_behind) {
   must({Verb::put, "docs", "other", "", "drops the target"});
-  run(cluster_.kill(cluster_.node_of("b"), Crash::power));
-  run(cluster_.start(cluster_.node_of("b")));
+  run(cluster_.kill(node("b"), Crash::power));
+  run(cluster_.start(node("b")));
   wait(10s);
   rejoin("c");
-  EXPECT_EQ(read(), "committed");
+  EXPECT_EQ(read(), "old");
+  EXPECT_TRUE(is_set_aside("committed"));
 }
 
 class InterruptedReturn : public ScriptedTest {};
@@ -114,29 +112,18 @@ INSTANTIATE_TEST_SUITE_P(, InterruptedReturn,
 TEST_P(InterruptedReturn, a_late_write_does_not_keep_the_version_from_the_archive) {
   put("old");
   settle();
-  // Only the PUT is late, and not the copy of the old version that precedes it. The client then
-  // repeats the PUT, so the ETag cannot tell the late write from the acknowledged write.
-  start({Verb::put, "docs", "k", "", "acknowledged"});
-  ASSERT_TRUE(until_changed("a"));
-  cluster_.options().late = 1;
-  finish();
-  cluster_.options().late = 0;
   isolate_targets();
   put("acknowledged");
-  const auto metadata = [this] {
-    return result_of(cluster_.store("a").head(context_, "docs/k")).value().metadata.user;
-  };
-  const auto acknowledged = metadata();
+  cluster_.options().late = 1;  // The install lands at any time during the next minute.
+  wait(1s);
+  cluster_.options().late = 0;
   fail_over();
-  // The former primary follows its successor, which cannot ask for the former primary's writes.
-  for (const char* const other : {"b", "c"}) cluster_.network().block(other, "a", true);
-  reconnect_all();
-  ASSERT_TRUE(until([&] { return metadata() != acknowledged; }));
   put("successor");
-  wait(10s);
-  for (const char* const other : {"b", "c"}) cluster_.network().block(other, "a", false);
+  reconnect_all();
+  wait(2min);
   bring_back();
   EXPECT_EQ(read(), "successor");
+  EXPECT_TRUE(holds("a", "docs/k", "successor"));
   EXPECT_TRUE(is_set_aside("acknowledged"));
 }
 
@@ -151,11 +138,11 @@ TEST_P(InterruptedReturn, the_next_primary_finishes_the_rollback) {
   const std::string second = cluster_.primary();
   reconnect_all();
   ASSERT_TRUE(until([this] { return is_set_aside("older"); }));
-  run(cluster_.kill(cluster_.node_of(second), Crash::process));
+  run(cluster_.kill(node(second), Crash::process));
   ASSERT_TRUE(until([&] { return cluster_.primary() != second; }));
   wait(10s);
   EXPECT_EQ(read(), "old");
-  run(cluster_.start(cluster_.node_of(second)));
+  run(cluster_.start(node(second)));
   bring_back();
   EXPECT_EQ(must({Verb::list_versions, "docs", "k"}).versions.size(), 1U);
   EXPECT_TRUE(is_set_aside("newer"));
@@ -198,28 +185,13 @@ INSTANTIATE_TEST_SUITE_P(, UnjudgedPut,
 TEST_P(UnjudgedPut, is_not_passed_over_by_a_target_that_has_a_later_version) {
   settle();
   isolate_targets();
-  // A write in doubt keeps all later writes out of the version vector of "a".
-  cluster_.options().late = 1;
-  start({Verb::put, "docs", "other", "", "in doubt"});
-  ASSERT_TRUE(until_changed("a"));
-  cluster_.options().late = 0;
-  set_reachable("a", false);
-  wait(100ms);
-  set_reachable("a", true);
   put("lost");
   set_reachable("a", false);
   wait(1s);  // the node may be copying an object that it has already read from "a"
   isolate_only_a();
   force_failover("b");
   put("successor");
-  // Both stores can read the feed of "a", but "b" cannot fetch the body to set the put aside.
   wait(40s);
-  auto& replicas = stores_of(primary_node()).replicas();
-  const catalog::ReplicaState former = replicas.peer("a")->self();
-  const catalog::FeedEntry lost =
-      result_of(replicas.peer("a")->read_key(context_, "docs/k")).value();
-  ASSERT_FALSE(former.clock.covers(lost.record.versions.front().dot));
-  EXPECT_LT(catalog::position_of(replicas.peer("c")->self().read_from, former.id), lost.position);
   set_reachable("b", false);
   force_failover("c");
   bring_back();
@@ -227,29 +199,23 @@ TEST_P(UnjudgedPut, is_not_passed_over_by_a_target_that_has_a_later_version) {
   EXPECT_TRUE(is_set_aside("lost"));
 }
 
-/// The in-sync target "b" cannot copy "docs/k". The store "c" is behind, and copies that key.
+/// The in-sync target "b" is unreachable. The store "c" lacks a large body, and so is behind, but
+/// receives the later entries.
 class CopyAtStoreBehind : public ScriptedTest {
  protected:
   void SetUp() override {
     ScriptedTest::SetUp();
     settle();
-    set_reachable("c", false);
-    must({Verb::put, "docs", "stuck", "", "keeps the cut open"});
-    ASSERT_TRUE(until([this] { return is_c_behind(); }));
-    cluster_.rejected("b")["docs/k"] = Code::unavailable;
-    cluster_.rejected("c")["docs/stuck"] = Code::unavailable;
-  }
-  bool is_c_behind() { return primary_role(primary_node()).role().state().member("c").is_behind(); }
-  void fail_over_after_copy(const std::string& content) {
-    set_reachable("c", true);
-    ASSERT_TRUE(until([&] { return holds("c", "docs/k", content); }));
+    refuse_bodies("c", "docs/stuck", Code::throttled);
+    must({Verb::put, "docs", "stuck", "", "large+100000"});
     wait(1s);
-    ASSERT_TRUE(is_c_behind());
+    set_reachable("b", false);
+  }
+  void fail_over_after_copy() {
+    wait(1s);
     fail_over();
-    wait(30s);  // a copy that "b" has begun before the failover could still deliver the put
-    cluster_.rejected("b").clear();
+    wait(30s);
     cluster_.rejected("c").clear();
-    EXPECT_TRUE(until([this] { return !is_c_behind(); }));
     bring_back();
     EXPECT_EQ(read(), "NoSuchKey");
   }
@@ -260,7 +226,7 @@ INSTANTIATE_TEST_SUITE_P(, CopyAtStoreBehind,
 
 TEST_P(CopyAtStoreBehind, needs_no_review_if_the_put_has_failed) {
   ASSERT_NE(send({Verb::put, "docs", "k", "", "failed"}).status, Status::ok);
-  fail_over_after_copy("failed");
+  fail_over_after_copy();
   EXPECT_FALSE(is_set_aside("failed"));
 }
 
@@ -270,8 +236,8 @@ TEST_P(CopyAtStoreBehind, awaits_review_if_the_put_needed_no_target) {
   ViewBody body{as_bytes(content)};
   const transfer::Incoming upload{.body = &body, .size = content.size()};
   const WriteParams options{.mode = Mode::async};
-  ASSERT_TRUE(result_of(primary_role(primary_node()).put(context_, key, upload, options)));
-  fail_over_after_copy(content);
+  ASSERT_TRUE(result_of(primary_node().replicas().put(context_, key, upload, options)));
+  fail_over_after_copy();
   EXPECT_TRUE(is_set_aside(content));
 }
 

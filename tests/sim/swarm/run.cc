@@ -6,15 +6,14 @@
 #include <utility>
 
 #include "base/checksum.h"
-#include "replica/format/upload_state.h"
 #include "sim/swarm/amnesia.h"
 #include "sim/swarm/bit_rot.h"
 #include "sim/swarm/direct_reader.h"
 #include "sim/swarm/disaster.h"
 #include "sim/swarm/inspection.h"
 #include "sim/swarm/nemesis.h"
-#include "sim/swarm/one_store.h"
 #include "sim/swarm/outsider.h"
+#include "sim/swarm/store_checks.h"
 #include "sim/swarm/store_faults.h"
 #include "sim/swarm/subscriber.h"
 #include "sim/swarm/workload.h"
@@ -41,6 +40,7 @@ Cluster::Options options_of(const Plan& plan, Story& story, Subscriber& subscrib
   Cluster::Options options{
       .topology = plan.topology, .nodes = plan.has_node_per_store, .mode = plan.mode};
   options.stores.resize(plan.stores);
+  options.is_daemon = plan.has_node_per_store;
   options.log = [&story](const std::string& node) -> LogSink& { return story.log_of(node); };
   options.s3 = {.new_buckets_in = Cluster::kGroup,
                 .keys_in = Cluster::kGroup,
@@ -73,7 +73,8 @@ Cluster::Options options_of(const Plan& plan, Story& story, Subscriber& subscrib
   if (plan.has(Ingredient::distance)) options.round_trip = 100ms;
   if (plan.has(Ingredient::narrow_links)) options.link_rate = sim::megabits(20);
   if (plan.has(Ingredient::clock_skew)) options.clock_skew = 20s;
-  if (plan.is_on_log()) options.log_core = draw_tuning(plan);
+  options.is_first_store_distant = true;
+  options.tuning = draw_tuning(plan);
   options.detection.others_write = plan.has(Ingredient::direct_writer);
   if (plan.has(Ingredient::lifecycle))
     options.environment = {
@@ -81,7 +82,7 @@ Cluster::Options options_of(const Plan& plan, Story& story, Subscriber& subscrib
   return options;
 }
 
-/// Returns true if a fault has damaged a store.
+/// What the faults have done to a store.
 enum class Damage : std::uint8_t { none, repairable, refused };
 using DamageOf = std::function<Damage(const std::string& store)>;
 
@@ -151,11 +152,8 @@ class Run {
   }
 
   Report run() {
-    const bool has_ended = world_.run(play());
-    if (!has_ended) violate("the run never ends");
+    if (!world_.run(play())) violate("the run never ends");
     for (const std::string& key : cluster_.keys_written_at_home()) {
-      // The name of a segment does not tell which buckets have written to it.
-      if (plan_.is_on_log() && key.starts_with(kOwnKeys)) continue;
       if (!may_be_at_home(key)) violate("data leaves its location", key);
     }
     std::ranges::move(judge(client_.history(), expectations(), &exemptions_),
@@ -169,12 +167,7 @@ class Run {
     if (failovers().size() >= 3) world_.mark("three failovers may lose writes");
     if (std::ranges::any_of(failovers(), &Failover::is_forced))
       world_.mark("a store that is behind is promoted");
-    Report report{std::move(violations_), story_.text(), world_.trace(), world_.marks()};
-    // Reading the stores any earlier would change the run.
-    if (has_ended && may_need_review_ && !world_.run(count_reviews()))
-      report.violations.push_back({"the run never ends"});
-    report.exemptions = exemptions_;
-    return report;
+    return {std::move(violations_), story_.text(), world_.trace(), world_.marks(), exemptions_};
   }
 
  private:
@@ -186,11 +179,8 @@ class Run {
 
   std::unique_ptr<Store> wrap(const std::string& name, std::unique_ptr<Store> store) {
     store = rot_.wrap(name, std::move(store));
-    if (plan_.is_on_log()) {
-      store =
-          with_limits(std::move(store), {.has_conditions = !plan_.has(Ingredient::no_conditions),
-                                         .has_copies = !plan_.has(Ingredient::no_copies)});
-    }
+    store = with_limits(std::move(store), {.has_conditions = !plan_.has(Ingredient::no_conditions),
+                                           .has_copies = !plan_.has(Ingredient::no_copies)});
     if (plan_.has(Ingredient::refusals) && name == refusal_.store)
       store = with_refusals(std::move(store), world_, refusal_);
     const auto is_target = [this, name] { return cluster_.primary() != name; };
@@ -199,7 +189,8 @@ class Run {
           with_slow_uploads(std::move(store), {plan_.large_size / (kSlowTransfer / 1s), is_target});
     }
     if (plan_.has(Ingredient::backups)) {
-      // Before a disaster, a protection must get its cut in time, or the targets would fall behind.
+      // Before a disaster, a protection must reach a target in time, or the targets would fall
+      // behind.
       constexpr Bytes kPack = BackupTool::kPackSize;
       const Bytes rate = plan_.loses_store() ? 3 * kPack : kPack;
       store = with_slow_uploads(std::move(store), {rate, is_target, kPack, kPack + kKiB});
@@ -216,7 +207,7 @@ class Run {
     const bool may_force = plan_.has(Ingredient::catch_up_failover);
     if (plan_.mode != Mode::async && !may_force) return {};
     Failovers all = lossy_failovers(cluster_, plan_.mode, group);
-    // A cut waits for its slowest object, and until a refused object has become a hole.
+    // A recovery point waits for its slowest object, and until a refused object has become a hole.
     const bool may_stall = plan_.has(Ingredient::slow_transfers) || plan_.has(Ingredient::refusals);
     for (Failover& each : all) {
       each.is_forced &= may_force;
@@ -295,24 +286,11 @@ class Run {
     return !failovers().empty() || !failovers(Cluster::kHomeGroup).empty();
   }
 
-  /// Reads the entries that await review in all stores, including those that have left.
+  /// Reads the bodies that await review.
   asio::awaitable<void> read_archives() {
-    if (plan_.is_on_log()) {
-      Cluster::Node& node = cluster_.node_of(cluster_.primary());
-      const auto items = co_await review_items_of(Context(*node.world), node.replicas());
-      for (const auto& [key, digest] : items) archived_.emplace(key, client_.content_of(digest));
-      co_return;
-    }
-    for (const std::string& group : cluster_.groups()) {
-      for (const auto* const names : {&cluster_.options().stores, &cluster_.options().spares}) {
-        for (const std::string& name : *names) co_await read_archive(cluster_.view_of(name, group));
-      }
-    }
-  }
-
-  asio::awaitable<void> read_archive(std::unique_ptr<Store> store) {
-    const auto puts = co_await puts_for_review(context_, *store);
-    for (const auto& [name, digest] : puts) archived_.emplace(name, client_.content_of(digest));
+    Cluster::Node& node = cluster_.node_of(cluster_.primary());
+    const auto items = co_await review_items_of(Context(*node.world), node.replicas());
+    for (const auto& [key, digest] : items) archived_.emplace(key, client_.content_of(digest));
   }
 
   [[nodiscard]] bool is_archived(const Request& put) const {
@@ -332,8 +310,7 @@ class Run {
                           .lifecycle_day = kShortDay,
                           .failovers = failovers(),
                           .home_failovers = failovers(Cluster::kHomeGroup),
-                          .archive = {recovery_time_, std::bind_front(&Run::is_archived, this)},
-                          .recovers_per_bucket = plan_.is_on_log()};
+                          .archive = {recovery_time_, std::bind_front(&Run::is_archived, this)}};
     if (plan_.has(Ingredient::stale_reads)) expected.max_staleness = kMaxStaleness;
     if (!plan_.has_primary()) expected.promise = Promise::last_write_wins;
     return expected;
@@ -347,8 +324,7 @@ class Run {
     bool is_serving = co_await recover();
     if (is_serving) co_await check_recovered_state();
     if (is_serving && plan_.forgets_data()) is_serving = co_await forget_data();
-    if (is_serving && plan_.is_on_log()) is_serving = co_await settle_one_store();
-    are_failovers_clean_ = nemesis_.are_failovers_clean();  // a lost primary never returns
+    if (is_serving) is_serving = co_await settle_stores();
     if (plan_.loses_store()) is_serving = co_await lose_store();
     if (is_serving) co_await check_final_state();
     co_await direct_reader_.stop();
@@ -357,7 +333,6 @@ class Run {
       if (auto violation = co_await disaster_.leave_only_stale_sites())
         violations_.push_back(*std::move(violation));
     }
-    check_invariants();
     co_await cluster_.close();
   }
 
@@ -397,7 +372,7 @@ class Run {
 
   /// Makes a store forget data under load. Returns true if the group has recovered.
   asio::awaitable<bool> forget_data() {
-    if (plan_.is_on_log()) co_await one_store_.until_settled();
+    co_await stores_.until_settled();
     co_await amnesia_.run([this] { return until_all_is_well(); });
     // The status cannot know of the fault before the node has looked at the store.
     const bool do_agree =
@@ -407,21 +382,21 @@ class Run {
     co_return is_well;
   }
 
-  /// Lets the store come to rest, and checks what remains below `.godwit/`. A restart before or
+  /// Lets the stores come to rest, and checks what remains below `.godwit/`. A restart before or
   /// after that makes the final reads depend on the log alone. Returns false if the status is bad.
-  asio::awaitable<bool> settle_one_store() {
+  asio::awaitable<bool> settle_stores() {
     Dice dice(plan_.seed, "last restarts");
     const bool loses_data_dir = plan_.has(Ingredient::data_dir_lost);
     // A log that was deleted must first be rewritten.
     if (dice.chance(40) && loses_data_dir && !amnesia_.has_struck())
       co_await nemesis_.replace_process();
-    co_await one_store_.until_settled();
+    co_await stores_.until_settled();
     // Only a scan finds a body that a dead process has staged under its key's name.
     co_await outsider_.scan();
-    co_await one_store_.until_settled();
+    co_await stores_.until_settled();
     // A snapshot is the state after a crash.
     const std::size_t crashes = nemesis_.crashes() + (has_restored_store() ? 1 : 0);
-    if (auto violation = co_await one_store_.check_spares(crashes))
+    if (auto violation = co_await stores_.check_spares(crashes))
       violations_.push_back(*std::move(violation));
     if (dice.chance(60) && loses_data_dir) co_await nemesis_.replace_process();
     co_return co_await until_all_is_well();
@@ -451,7 +426,7 @@ class Run {
     for (int seconds = 1; std::ranges::any_of(running_nodes(cluster_), has_undelivered_events);
          ++seconds) {
       co_await sleep(1s);
-      if (seconds == 60 && exemptions_.excuse(Exemption::inherited_events)) break;
+      if (seconds == 60) co_return violate("the survivors keep undelivered events");
     }
     co_await until_stores_agree("the survivors never agree");
   }
@@ -483,19 +458,6 @@ class Run {
     }
   }
 
-  /// Checks the catalogs of all nodes, including stopped nodes. Reports each rule only once.
-  void check_invariants() {
-    if (amnesia_.has_struck() && plan_.has(Ingredient::machine_restored)) return;
-    if (plan_.is_on_log()) return;  // The invariants are those of the old core.
-    const bool is_changing = plan_.has(Ingredient::joining) || plan_.has(Ingredient::leaving);
-    for (const auto& [rule, details] :
-         swarm::check_invariants(cluster_, is_changing ? MemberSet::changing : MemberSet::fixed)) {
-      if (std::ranges::count(violations_, rule, &Violation::rule) > 0) continue;
-      story_.add(rule);
-      violate(rule, details);
-    }
-  }
-
   /// Waits until the stores have stopped changing. Returns false if the status stays bad.
   asio::awaitable<bool> recover() {
     const bool is_well = co_await until_all_is_well();
@@ -514,7 +476,7 @@ class Run {
     collect_incidents();
     if (may_have_lost_writes()) co_await read_archives();
     // The plain object of a write that a crash has interrupted stays until the next scan.
-    if (plan_.is_on_log() && nemesis_.crashes() > 0) co_await one_store_.until_settled();
+    if (nemesis_.crashes() > 0) co_await stores_.until_settled();
     for (const std::string& group : cluster_.groups()) {
       if ((co_await find_difference(group)).empty()) continue;
       co_await sleep(2s);
@@ -531,77 +493,18 @@ class Run {
 
   /// Checks that nothing awaits review, unless an acknowledged write may have lost a conflict.
   asio::awaitable<void> check_reviews() {
-    if (plan_.is_on_log()) {
-      // A restored store has objects that its log no longer explains.
-      if (!plan_.has_primary() || may_have_lost_writes() || has_restored_store()) co_return;
-      if (auto violation = co_await one_store_.check_reviews())
-        violations_.push_back(*std::move(violation));
-      co_return;
-    }
-    // godwit keeps the objects of a store that has forgotten data, unless it knows them.
-    if (!plan_.has_primary() || may_have_lost_writes() || amnesia_.has_struck()) co_return;
-    may_need_review_ = !are_failovers_clean_;
-    if (may_need_review_) co_return;
-    if (!cluster_.promotions().empty()) world_.mark("a failover is clean");
-    const std::string item = co_await find_review_item();
-    if (!item.empty()) violate("a conflict awaits review without cause", item);
-  }
-
-  asio::awaitable<void> count_reviews() {
-    if (!(co_await find_review_item()).empty()) exemptions_.excuse(Exemption::needless_review);
-  }
-
-  /// Describes an entry that awaits review. Returns "" if there is none.
-  asio::awaitable<std::string> find_review_item() {
-    for (const std::string& name : cluster_.nodes().front().config) {
-      const std::unique_ptr<Store> store = cluster_.view_of(name);
-      const auto entries = co_await names_for_review(context_, *store);
-      if (!entries.empty()) co_return name + " has " + entries.front();
-    }
-    co_return "";
-  }
-
-  /// Returns true if `failover` may have gone back to a hole for the version that `read` asks for,
-  /// after a lost write had destroyed that version's body at the former primary.
-  [[nodiscard]] bool may_land_on_hole(const Request& read, const Failover& failover) const {
-    const auto reaches_refusing_store = [&](const Operation& each) {
-      return each.epoch == failover.epoch && each.origin.ends_with(">" + refusal_.store);
-    };
-    const auto may_destroy_body = [&](const Operation& each) {
-      const Request& write = each.request;
-      if (write.bucket != read.bucket || write.key != read.key || each.start > failover.time ||
-          each.end < std::max(refusal_.start, failover.oldest_point))
-        return false;
-      if (write.verb == Verb::remove_version)
-        return read.version.empty() || read.version == write.version;
-      const auto& created = each.response.versions;
-      return write.verb <= Verb::remove && (created.empty() || created.front().id == kNullId) &&
-             (read.version.empty() || read.version == kNullId);
-    };
-    return std::ranges::any_of(client_.history(), reaches_refusing_store) &&
-           std::ranges::any_of(client_.history(), may_destroy_body);
+    // A restored store has objects that its log no longer explains.
+    if (!plan_.has_primary() || may_have_lost_writes() || has_restored_store()) co_return;
+    if (auto violation = co_await stores_.check_reviews())
+      violations_.push_back(*std::move(violation));
   }
 
   /// Returns true if an injected fault that has not healed explains the failure of a final request.
   [[nodiscard]] bool is_explained(const Operation& failed) {
     const Request& request = failed.request;
-    // A write that the survivors cannot commit blocks the reads of its subject.
-    const auto blocks = [&](const Operation& write) {
-      // The first change of tags in a bucket also writes the bucket's record.
-      const bool shares_record = write.request.verb == Verb::set_tags && request.key.empty();
-      return write.is_write() && write.end > disaster_time_ - 1s &&
-             write.request.bucket == request.bucket &&
-             (write.request.key == request.key || write.request.key.empty() || shares_record);
-    };
-    if (!plan_.is_on_log() && !disaster_.permits_writes() &&
-        std::ranges::any_of(client_.history(), blocks))
-      return exemptions_.excuse(Exemption::uncommitted_write);
     if (!request.key.starts_with(kRefusedPrefix) || request.verb == Verb::list_versions ||
         !failed.got("ServiceUnavailable"))
       return false;
-    if (!plan_.is_on_log() && !failed.is_write() &&
-        std::ranges::any_of(failovers(), std::bind_front(&Run::may_land_on_hole, this, request)))
-      return exemptions_.excuse(Exemption::landing_on_hole);
     // The only good copy can be unreadable, or can have been in a store that is gone.
     const bool is_holder_lost =
         disaster_.victims().size() > disaster_.victims().count(refusal_.store);
@@ -625,13 +528,11 @@ class Run {
     client_.begin_final_reads();
     co_await outsider_.read_everything();
     co_await workload_.read_everything();
-    if (plan_.is_on_log()) {
-      // A late request can change a plain object, as long as the status reports that doubt.
-      if (std::ranges::any_of(cluster_.nodes(), has_doubts)) co_await one_store_.until_settled();
-      if (auto violation = co_await one_store_.check_plain_objects(disaster_.victims(),
-                                                                   disaster_.permits_writes()))
-        violations_.push_back(*std::move(violation));
-    }
+    // A late request can change a plain object, as long as the status reports that doubt.
+    if (std::ranges::any_of(cluster_.nodes(), has_doubts)) co_await stores_.until_settled();
+    if (auto violation =
+            co_await stores_.check_plain_objects(disaster_.victims(), disaster_.permits_writes()))
+      violations_.push_back(*std::move(violation));
     if (plan_.has(Ingredient::events)) check_events();
     if (disaster_.permits_writes()) co_await workload_.write_everywhere();
     const auto failed = std::ranges::find_if(client_.history(), [this](const Operation& operation) {
@@ -696,9 +597,7 @@ class Run {
       Store& store = *view;
       const std::map<std::string, Bytes> sizes = co_await list_replicated(context_, store);
       for (const auto& [key, size] : sizes) {
-        const bool is_skipped =
-            plan_.has_primary() && plan_.mode == Mode::async && replica::is_upload_state(key);
-        if (is_skipped || key.contains(kRefusedPrefix)) {
+        if (key.contains(kRefusedPrefix)) {
           ++excused[{key, size}];
         } else {
           digests[key][name] = co_await fingerprint(context_, store, key);
@@ -716,9 +615,7 @@ class Run {
       co_return text;
     }
     for (const auto& [object, copies] : excused) {
-      if (copies == members.size()) continue;
-      exemptions_.excuse(object.first.contains(kRefusedPrefix) ? Exemption::holes_in_stores
-                                                               : Exemption::async_parts);
+      if (copies != members.size()) exemptions_.excuse(Exemption::holes_in_stores);
     }
     co_return "";
   }
@@ -733,20 +630,15 @@ class Run {
   BitRot rot_{world_, plan_, cluster_, story_};
   Client client_{world_, cluster_, story_};
   Workload workload_{world_, plan_, cluster_, client_};
-  Nemesis nemesis_{world_, plan_, cluster_, story_, [this] {
-                     check_invariants();
-                     check_plain_files();
-                   }};
+  Nemesis nemesis_{world_, plan_, cluster_, story_, [this] { check_plain_files(); }};
   Outsider outsider_{world_, plan_, cluster_, client_};
-  OneStore one_store_{world_, plan_, cluster_, client_};
+  StoreChecks stores_{world_, plan_, cluster_, client_};
   Amnesia amnesia_{world_, plan_, cluster_, workload_, story_};
   Disaster disaster_{world_, plan_, cluster_, story_};
   DirectReader direct_reader_{world_, cluster_, {&client_, &disaster_.client()}};
   const RefusalRule refusal_ = RefusalRule::draw(plan_);
-  bool are_failovers_clean_ = true;
-  bool may_need_review_ = false;  ///< although no acknowledged write was lost
-  Duration recovery_time_{};      ///< when all stores had returned and caught up
-  std::multimap<std::string, std::string> archived_;  ///< the contents at that time, by entry name
+  Duration recovery_time_{};  ///< when all stores had returned and caught up
+  std::multimap<std::string, std::string> archived_;  ///< the contents at that time, by key
   std::map<std::uint32_t, Incident> incidents_;       ///< the recorded failovers, by epoch
   Duration disaster_time_ = Duration::max();
   std::vector<Violation> violations_;

@@ -6,7 +6,9 @@
 
 #include "base/checksum.h"
 #include "sim/region.h"
+#include "sim/swarm/inspection.h"
 #include "sim/swarm/judge.h"
+#include "store/layers/around.h"
 #include "support/hooks.h"
 
 namespace godwit::swarm {
@@ -15,17 +17,38 @@ namespace {
 using namespace std::chrono_literals;
 using sim::Cluster;
 
+constexpr const char* kSpares = ".godwit/bodies/";
+
+class SlowBodies final : public Around {
+ public:
+  SlowBodies(std::unique_ptr<Store> store, const Duration& delay)
+      : Around(std::move(store)), delay_(delay) {}
+
+ private:
+  Task<Context> before(const Context& context, StoreCall call) override {
+    const bool is_body = call.key.starts_with(kSpares) || call.key.starts_with("docs/");
+    if (call.operation == godwit::Operation::put && is_body && delay_ > 0s)
+      GODWIT_CO_CHECK(co_await context.sleep(delay_));
+    co_return context;
+  }
+
+  const Duration& delay_;
+};
+
 Cluster::Options options_of(const Variant& variant, Story& story) {
   Cluster::Options options{.nodes = variant.has_node_per_store,
                            .mode = variant.mode,
                            .round_trip = 100ms,
                            .timeouts = Cluster::default_timeouts()};
   options.stores.resize(variant.stores);
+  options.is_daemon = true;
   options.etcd = variant.coordination != Coordination::none;
   options.witness = variant.coordination == Coordination::witness;
   if (variant.degrades) options.on_insufficient_acks = OnInsufficientAcks::degrade;
   if (!variant.host.empty()) options.hosts["c"] = variant.host;
   if (variant.has_vault) options.read_replicas = {"c"};
+  options.tuning.pause_after_loss = 0s;
+  if (variant.stages_bodies || !variant.has_node_per_store) options.tuning.max_inline_size = 0;
   if (variant.has_spare) options.spares = {"d"};
   if (!variant.lifecycle_day.empty())
     options.environment = {{test::require_hook(TestHook::lifecycle_day), variant.lifecycle_day}};
@@ -61,10 +84,14 @@ std::ostream& operator<<(std::ostream& out, const Variant& variant) {
   if (variant.degrades) out << "_degrade";
   if (variant.coordination == Coordination::witness) out << "_witness";
   if (variant.coordination == Coordination::none) out << "_manual";
+  if (variant.stages_bodies) out << "_staged";
   return variant.versioning.empty() ? out : out << "_" << variant.versioning;
 }
 
 ScriptedTest::ScriptedTest() : cluster_(world_, options_of(GetParam(), story_)) {
+  cluster_.options().wrap = [this](const std::string& name, std::unique_ptr<Store> store) {
+    return std::make_unique<SlowBodies>(std::move(store), body_delays_[name]);
+  };
   cluster_.on_change([this](const std::string& store) {
     ++changes_[store];
     progressed_.notify_all();
@@ -83,12 +110,18 @@ void ScriptedTest::SetUp() {
 
 void ScriptedTest::TearDown() {
   run(background_.join());
-  const Expectations expectations{.first_fault = 0s,
-                                  .failovers = lossy_failovers(cluster_, GetParam().mode)};
+  // Without a coordinator, an operator's node cannot know that the primary has committed alone.
+  const bool may_be_alone = GetParam().degrades && GetParam().coordination == Coordination::none;
+  const Mode mode = may_be_alone ? Mode::async : GetParam().mode;
+  const Expectations expectations{.first_fault = 0s, .failovers = lossy_failovers(cluster_, mode)};
   for (const Violation& violation : judge(client_.history(), expectations)) {
     ADD_FAILURE() << "violation: " << violation.rule << "\n" << violation.details;
   }
-  if (HasFailure()) std::cout << "events:" << story_.text() << "\n";
+  if (HasFailure()) {
+    std::cout << "events:" << story_.text() << "\n";
+    for (const auto& [time, move] : cluster_.moves())
+      std::cout << "at " << seconds_of(time.time_since_epoch()) << ": " << move << "\n";
+  }
   run(cluster_.close());
 }
 
@@ -153,28 +186,52 @@ void ScriptedTest::fail_over() {
     wait(1s);  // the node may be copying an object that it has already read from "a"
   }
   isolate_only_a();
-  const auto has_successor = [this] { return primary_role(primary_node()).primary() != "a"; };
+  const auto has_successor = [this] {
+    return cluster_.primary() != "a" && primary_node().group->is_serving();
+  };
   EXPECT_TRUE(until(has_successor)) << "no failover";
 }
 
-void ScriptedTest::force_failover(const std::string& to) {
+void ScriptedTest::request_failover(const std::string& to) {
   const MoveOptions forced{.kind = MoveKind::failover, .to = to};
-  EXPECT_TRUE(until([&] {
-    return cluster_.primary() == to ||
-           result_of(primary_role(cluster_.node_of(to)).move_primary(context_, forced));
-  }));
+  EXPECT_TRUE(until([&] { return cluster_.primary() == to || move_primary(to, forced); }));
 }
 
-Response ScriptedTest::interrupt(Request request, const std::string& content) {
-  start(std::move(request));
-  bool is_due = false;
-  while (!is_due && until_changed("a")) is_due = content.empty() || holds("a", "docs/k", content);
-  EXPECT_TRUE(is_due) << "the request has ended before the partition";
+void ScriptedTest::force_failover(const std::string& to) {
+  request_failover(to);
+  EXPECT_TRUE(until([&] { return cluster_.primary() == to && node(to).group->is_serving(); }))
+      << to << " does not take over";
+}
+
+Result<MoveReport> ScriptedTest::move_primary(const std::string& store,
+                                              const MoveOptions& options) {
+  return result_of(node(store).group->failover().move_primary(context_, options));
+}
+
+void ScriptedTest::refuse_bodies(const std::string& store, const std::string& path, Code code) {
+  cluster_.rejected(store)[path] = cluster_.rejected(store)[kSpares] = code;
+}
+
+// Killing a simulated process takes over a second, in which the other nodes could take over.
+void ScriptedTest::restart_in_place(const std::vector<std::string>& stores, Crash how) {
+  ASSERT_TRUE(result_of(primary_node().group->failover().pause_failover(context_)));
+  wait(1s);
+  for (const std::string& store : stores) run(cluster_.kill(node(store), how));
+  for (const std::string& store : stores) run(cluster_.start(node(store)));
+  EXPECT_TRUE(until([this] { return primary_node().group->is_serving(); }));
+  wait(1s);
+  ASSERT_TRUE(result_of(primary_node().group->failover().resume_failover(context_)));
+}
+
+// The request follows the partition at once, so "a" still counts on its targets.
+Response ScriptedTest::interrupt(Request request) {
   if (GetParam().has_node_per_store) {
     isolate_only_a();
   } else {
     isolate_targets();
   }
+  start(std::move(request));
+  EXPECT_TRUE(until_changed("a")) << "the request has ended without a change";
   Response response = finish();
   if (GetParam().mode != Mode::async) {
     EXPECT_NE(response.status, Status::ok) << "the write was acknowledged without a target";
@@ -226,14 +283,33 @@ bool ScriptedTest::holds(const std::string& store, const std::string& path,
   return digest.value() == to_hex(md5(as_bytes(content)));
 }
 
+bool ScriptedTest::installs(const std::string& store, const std::string& path,
+                            const std::string& content, Duration limit) {
+  return until([&] { return holds(store, path, content); }, limit);
+}
+
+std::vector<ReviewItem> ScriptedTest::review() {
+  const ReviewQuery everything;
+  return result_of(primary_node().group->archive().review(context_, everything)).value().items;
+}
+
 bool ScriptedTest::is_set_aside(const std::string& content) {
-  const ListOptions entries{.prefix = ".godwit/conflicts/aside."};
-  return std::ranges::any_of(cluster_.options().stores, [&](const std::string& store) {
-    const auto listing = cluster_.store(store).list(entries);
-    const std::vector<ListEntry> page = result_of(listing->next(context_)).value();
-    return std::ranges::any_of(page,
-                               [&](const auto& row) { return holds(store, row.key, content); });
-  });
+  const auto items = result_of(as_task(review_items_of(context_, primary_node().replicas())));
+  const std::string digest = to_hex(md5(as_bytes(content)));
+  return std::ranges::any_of(items.value(),
+                             [&digest](const auto& item) { return item.second == digest; });
+}
+
+std::vector<std::string> ScriptedTest::needless_spares_of(const std::string& store) {
+  return result_of(as_task(needless_spares(context_, node(store), cluster_.store(store)))).value();
+}
+
+TargetStatus ScriptedTest::target(const std::string& store) {
+  const GroupStatus group = status();
+  if (const TargetStatus* const found = sim::find_target(group, store)) return *found;
+  TargetStatus absent;
+  absent.standing = Standing::joining;
+  return absent;
 }
 
 }  // namespace godwit::swarm

@@ -7,8 +7,8 @@
 #include <optional>
 #include <ostream>
 #include <string>
+#include <vector>
 
-#include "sim/old_core/old_group.h"
 #include "sim/swarm/client.h"
 #include "support/run_task.h"
 #include "world/signal.h"
@@ -30,6 +30,9 @@ struct Variant {
   std::string lifecycle_day = {};  ///< a duration such as "10m"; empty for a real day
   std::string host = {};           ///< if set, the node that also serves "c"
   bool has_vault = false;          ///< "c" is a read replica
+  /// No body travels in its entry, so a store can refuse a body, or lack one. A single node always
+  /// stages, because the node would otherwise deliver a lost primary's bodies from memory.
+  bool stages_bodies = false;
 };
 
 /// Prints a name such as "semi_sync_3_nodes".
@@ -37,7 +40,8 @@ std::ostream& operator<<(std::ostream& out, const Variant& variant);
 
 /// A fixture for tests that script requests and faults, with default timeouts on simulated time.
 /// The group starts with the primary "a" and the empty bucket "docs". After the test, the judge
-/// checks every response. A failed test prints all responses and the logs of the nodes.
+/// checks every response. No pause of the writes follows a failover. A failed test prints all
+/// responses and the logs of the nodes.
 class ScriptedTest : public testing::TestWithParam<Variant> {
  protected:
   using Condition = std::function<bool()>;
@@ -70,11 +74,20 @@ class ScriptedTest : public testing::TestWithParam<Variant> {
   void isolate_only_a();
   /// Isolates "a" and its unreplicated writes, and waits until another store is the primary.
   void fail_over();
-  /// Repeats an operator's failover until `to` is the primary.
+  /// Repeats an operator's failover to `to` until it is accepted. A store with a more complete log
+  /// is the primary until `to` has caught up.
+  void request_failover(const std::string& to);
+  /// Calls `request_failover`, and waits until `to` is the primary.
   void force_failover(const std::string& to);
-  /// Sends a write that reaches only "a", and fails over. The partition begins with the first
-  /// change of that store, or with the change that gives "docs/k" the body `content`.
-  Response interrupt(Request request, const std::string& content = {});
+  /// Sends a write that reaches only "a", and fails over.
+  Response interrupt(Request request);
+  /// Makes `store` fail the writes of `path` and of all spares. The store thereby takes no body of
+  /// that key, and otherwise only the bodies of new keys.
+  void refuse_bodies(const std::string& store, const std::string& path, Code code);
+  /// Kills the nodes of `stores`, and starts them again. No failover happens in between.
+  void restart_in_place(const std::vector<std::string>& stores, Crash how);
+  /// Sends an operator's request to the node of `store`.
+  Result<MoveReport> move_primary(const std::string& store, const MoveOptions& options);
   void reconnect_all();
   /// Calls `reconnect_all` and `settle`. All later reads are final.
   void bring_back();
@@ -93,10 +106,26 @@ class ScriptedTest : public testing::TestWithParam<Variant> {
   /// Returns true if `store` holds `content` under `path`. Bypasses the nodes.
   [[nodiscard]] bool holds(const std::string& store, const std::string& path,
                            const std::string& content);
-  /// Returns true if the review list of any node has a set-aside put of `content`.
+  /// Waits until `holds` is true, because a store installs a write only after the response. A store
+  /// that has refused the object needs up to a minute for its next attempt.
+  [[nodiscard]] bool installs(const std::string& store, const std::string& path,
+                              const std::string& content, Duration limit = std::chrono::seconds(5));
+  [[nodiscard]] std::vector<ReviewItem> review();
+  /// Returns true if the review list has a put of `content`, whose body can be read.
   [[nodiscard]] bool is_set_aside(const std::string& content);
-  [[nodiscard]] sim::Cluster::Node& primary_node() { return cluster_.node_of(cluster_.primary()); }
-  [[nodiscard]] const Client& client() const { return client_; }
+  /// Returns the spares of `store` that no row needs.
+  [[nodiscard]] std::vector<std::string> needless_spares_of(const std::string& store);
+
+  [[nodiscard]] sim::Cluster::Node& node(const std::string& store) {
+    return cluster_.node_of(store);
+  }
+  [[nodiscard]] sim::Cluster::Node& primary_node() { return node(cluster_.primary()); }
+  // These three functions return the view of the primary's node.
+  [[nodiscard]] GroupStatus status() { return primary_node().replicas().status(); }
+  [[nodiscard]] const GroupState& state() { return *primary_node().state(); }
+  /// A store that is no target counts as joining.
+  [[nodiscard]] TargetStatus target(const std::string& store);
+  [[nodiscard]] Standing standing(const std::string& store) { return target(store).standing; }
   void run(asio::awaitable<void> work) { EXPECT_TRUE(world_.run(std::move(work))); }
   template <class T>
   Result<T> result_of(Task<T> task) {
@@ -106,12 +135,14 @@ class ScriptedTest : public testing::TestWithParam<Variant> {
   SimWorld world_{1};
   const Context context_{world_};
   Story story_{world_, Detail::everything};
+  /// How long a store takes for each staged body, while the writes of its log stay fast.
+  std::map<std::string, Duration> body_delays_;
   sim::Cluster cluster_;
+  Client client_{world_, cluster_, story_};
 
  private:
   asio::awaitable<void> send_in_background(Request request);
 
-  Client client_{world_, cluster_, story_};
   TaskGroup background_{world_.executor()};
   std::optional<Response> response_;  ///< of the started request
   std::map<std::string, std::size_t> changes_;

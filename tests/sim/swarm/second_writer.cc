@@ -7,8 +7,8 @@
 
 #include "sim/linearizability.h"
 #include "sim/swarm/dice.h"
-#include "sim/swarm/one_store.h"
 #include "sim/swarm/programs.h"
+#include "sim/swarm/store_checks.h"
 
 namespace godwit::swarm {
 namespace {
@@ -41,7 +41,7 @@ class TwoWriters {
     if (plan_.has(Ingredient::degrade)) options.on_insufficient_acks = OnInsufficientAcks::degrade;
     if (plan_.has(Ingredient::distance)) options.round_trip = 100ms;
     if (plan_.has(Ingredient::clock_skew)) options.clock_skew = 20s;
-    if (plan_.is_on_log()) options.log_core = draw_tuning(plan_);
+    options.tuning = draw_tuning(plan_);
     return options;
   }
 

@@ -11,14 +11,10 @@ using namespace std::chrono_literals;
 
 class SiblingsTest : public ScriptedTest {
  protected:
-  GroupStatus status() { return primary_node().replicas().status(); }
-  const GroupState& state() { return primary_role(primary_node()).role().state(); }
-  void lose_node(const std::string& name) {
-    run(cluster_.kill(cluster_.node_of(name), Crash::power));
-  }
-  void start_node(const std::string& name) { run(cluster_.start(cluster_.node_of(name))); }
+  void lose_node(const std::string& name) { run(cluster_.kill(node(name), Crash::power)); }
+  void start_node(const std::string& name) { run(cluster_.start(node(name))); }
   [[nodiscard]] bool becomes_primary(const std::string& store) {
-    return until([&] { return primary_role(cluster_.node_of(store)).primary() == store; }, 10s);
+    return until([&] { return node(store).state()->primary == store; }, 10s);
   }
 };
 
@@ -53,8 +49,8 @@ TEST_P(AnySibling, the_group_survives_the_loss_of_each_node_in_turn) {
 TEST_P(AnySibling, a_store_that_no_write_waits_for_keeps_a_state_that_the_primary_had) {
   put("names nothing");
   settle();
-  cluster_.rejected("c") = {{"docs/pack", Code::throttled}};
-  must({Verb::put, "docs", "pack", "", "data"});
+  refuse_bodies("c", "docs/pack", Code::throttled);
+  must({Verb::put, "docs", "pack", "", "data+100000"});
   put("names the pack");
   wait(5s);
   EXPECT_TRUE(holds("c", "docs/k", "names nothing"));
@@ -64,8 +60,7 @@ TEST_P(AnySibling, a_store_that_no_write_waits_for_keeps_a_state_that_the_primar
 }
 
 TEST_P(AnySibling, a_stopping_node_hands_over_to_the_other_node) {
-  stores_of(cluster_.node_of("a")).replicas().set_role("b", {.priority = 2});
-  run(cluster_.stop(cluster_.node_of("a")));
+  run(cluster_.stop(node("a")));
   EXPECT_EQ(cluster_.primary(), "b");
 }
 
@@ -73,32 +68,22 @@ class ReturningSibling : public SiblingsTest {};
 INSTANTIATE_TEST_SUITE_P(, ReturningSibling, testing::Values(with_c_at("a")),
                          testing::PrintToStringParamName());
 
-TEST_P(ReturningSibling, takes_the_verdict_on_a_leftover_only_with_its_cut) {
+TEST_P(ReturningSibling, keeps_its_recovery_point_until_it_has_the_new_primarys_bodies) {
   put("old");
   settle();
-  auto& replicas = stores_of(cluster_.node_of("a")).replicas();
-  const Context context(*cluster_.node_of("a").world);
-  replica::Peer& former = *replicas.peer("a");
-  cluster_.rejected("c") = {{"docs/", Code::throttled}};
   set_reachable("a", false);
   EXPECT_NE(send({Verb::put, "docs", "k", "", "failed"}, "a").status, Status::ok);
-  const std::string key = "docs/k";
-  const auto leftover = result_of(former.read_key(context, key));
-  ASSERT_TRUE(leftover && leftover->own);
   ASSERT_TRUE(becomes_primary("b"));
-  must({Verb::put, "docs", "next", "", "precedes the delete"});
+  must({Verb::put, "docs", "next", "", "precedes the delete+100000"});
   must({Verb::remove, "docs", "k"});
+  refuse_bodies("c", "docs/next", Code::throttled);
   reconnect_all();
   wait(20s);
-
-  // A copy that began before "c" learned of the failover continues while the cut is incomplete.
-  cluster_.rejected("c") = {{"docs/next", Code::throttled}};
-  replica::Applier& applier = (*replicas.find("c"))->replica->applier();
-  EXPECT_FALSE(result_of(applier.apply(context, former, *leftover)));
-  EXPECT_TRUE(holds("c", key, "old"));
+  EXPECT_FALSE(holds("c", "docs/k", "failed"));
+  EXPECT_TRUE(holds("c", "docs/k", "old"));
   cluster_.rejected("c").clear();
   bring_back();
-  EXPECT_FALSE(holds("c", key, "old"));
+  EXPECT_FALSE(holds("c", "docs/k", "old"));
 }
 
 class TwoDisks : public SiblingsTest {};
@@ -109,7 +94,6 @@ TEST_P(TwoDisks, a_write_that_reaches_only_the_sibling_fails_and_needs_no_review
   put("committed");
   set_reachable("a", false);
   EXPECT_NE(send({Verb::put, "docs", "k", "", "failed"}, "a").status, Status::ok);
-  ASSERT_TRUE(until([&] { return holds("c", "docs/k", "failed"); }));
   ASSERT_TRUE(becomes_primary("b"));
   bring_back();
   EXPECT_EQ(read(), "committed");
@@ -122,16 +106,16 @@ TEST_P(TwoDisks, the_second_disk_acknowledges_after_the_first_has_failed) {
   ASSERT_TRUE(becomes_primary("b"));
   ASSERT_TRUE(until([&] { return state().member("c").is_in_sync(); }));
   put("two copies");
-  EXPECT_TRUE(holds("c", "docs/k", "two copies"));
+  EXPECT_TRUE(installs("c", "docs/k", "two copies"));
   const MoveOptions back{.to = "c"};
-  ASSERT_TRUE(result_of(primary_role(primary_node()).move_primary(context_, back)));
+  ASSERT_TRUE(move_primary(cluster_.primary(), back));
   ASSERT_TRUE(becomes_primary("c"));
   put("at home");
-  EXPECT_TRUE(holds("b", "docs/k", "at home"));
+  EXPECT_TRUE(installs("b", "docs/k", "at home"));
 }
 
 TEST_P(TwoDisks, a_sibling_that_an_operator_promotes_reads_the_commits_from_the_other_node) {
-  cluster_.rejected("c")["docs/"] = Code::unavailable;
+  cluster_.rejected("c")[".godwit/log/"] = Code::unavailable;
   put("committed");
   cluster_.set_away("a", true);
   cluster_.rejected("c").clear();
@@ -152,9 +136,9 @@ TEST_P(TwoDisksAlone, only_a_forced_failover_promotes_the_sibling) {
   cluster_.set_away("a", true);
   EXPECT_FALSE(becomes_primary("c"));
   EXPECT_THAT(status().failover_hold.value_or(FailoverHold()).why,
-              testing::HasSubstr("c is at the primary's node"));
+              testing::HasSubstr("no reachable target is known to be in sync"));
   force_failover("c");
-  EXPECT_EQ(state().forced_epoch, state().epoch);
+  EXPECT_TRUE(state().is_forced);
   EXPECT_EQ(read(), "one copy");
 }
 

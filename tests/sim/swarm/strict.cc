@@ -22,11 +22,11 @@ constexpr Duration kSightingInterval = 100ms;
 
 sim::Cluster::Options strict_options(const Plan& plan, const Line& line, Story& story) {
   sim::Cluster::Options options{.nodes = plan.has_node_per_store, .mode = plan.mode};
+  options.is_daemon = true;
   options.stores.resize(plan.stores);
   options.log = [&story](const std::string& node) -> LogSink& { return story.log_of(node); };
   options.s3 = {.new_buckets_in = sim::Cluster::kGroup, .keys_in = sim::Cluster::kGroup};
   options.timeouts = sim::Cluster::default_timeouts();
-  options.max_kept_bytes = 32 * kMiB;  // as in a daemon
   options.round_trip = line.round_trip;
   options.link_rate = line.bytes_per_second;
   return options;

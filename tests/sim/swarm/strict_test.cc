@@ -1,4 +1,4 @@
-// Holds that the checks of speed, traffic and plain objects can both fail and pass.
+// Holds that the checks of speed, traffic and plain objects can fail, and that a group passes them.
 
 #include "sim/swarm/strict.h"
 
@@ -75,25 +75,17 @@ Rules broken_rules(Mode mode, Ingredients ingredients, Bytes small_size = 200 * 
   return rules;
 }
 
-// These tests assert three defects of the present core, each with its control. A core that removes
-// a defect must expect no broken rule instead.
-
-TEST(StrictJudgeTest, FindsReadsThatWaitForALargeUpload) {
-  EXPECT_EQ(broken_rules(Mode::semi_sync, {narrow_links, large_upload}),
-            Rules{"a read or a listing waits for a write"});
-  EXPECT_EQ(broken_rules(Mode::semi_sync, {large_upload}), Rules());
+TEST(StrictJudgeTest, NoReadWaitsForALargeUpload) {
+  EXPECT_EQ(broken_rules(Mode::semi_sync, {narrow_links, large_upload}), Rules());
 }
 
-TEST(StrictJudgeTest, FindsARecoveryPointThatWaitsForAnotherBucket) {
-  EXPECT_EQ(broken_rules(Mode::async, {narrow_links, large_upload}),
-            Rules{"a bucket's recovery point falls behind"});
-  EXPECT_EQ(broken_rules(Mode::async, {narrow_links}), Rules());
+TEST(StrictJudgeTest, NoRecoveryPointWaitsForAnotherBucket) {
+  EXPECT_EQ(broken_rules(Mode::async, {narrow_links, large_upload}), Rules());
 }
 
-TEST(StrictJudgeTest, FindsWritesThatCrossABusyLinkTwice) {
-  EXPECT_EQ(broken_rules(Mode::semi_sync, {narrow_links, busy_link}),
-            Rules{"a link carries more than the written bytes"});
-  EXPECT_EQ(broken_rules(Mode::semi_sync, {narrow_links, busy_link}, 300 * kKiB), Rules());
+TEST(StrictJudgeTest, NoWriteCrossesABusyLinkTwice) {
+  for (const Bytes size : {17 * kKiB, 200 * kKiB, 300 * kKiB})
+    EXPECT_EQ(broken_rules(Mode::semi_sync, {narrow_links, busy_link}, size), Rules()) << size;
 }
 
 }  // namespace

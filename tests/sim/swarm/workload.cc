@@ -327,7 +327,7 @@ std::optional<Request> Workload::make_request(Subject& subject, Verb verb, Dice&
       if (plan_.drawn.contains(Ingredient::bit_rot) && sometimes(Ingredient::bit_rot, 8) &&
           !request.value.contains(kSized))
         request.value += fmt::format("{}{}", kSized, Client::kTwoBlocks);
-      if (plan_.is_on_log() && dice.chance(50) && !request.value.contains(kSized))
+      if (dice.chance(50) && !request.value.contains(kSized))
         request.value += fmt::format("{}{}", kSized, kSmallInlineLimit - 1 + dice.below(8));
       if (sometimes(Ingredient::multipart, 30)) request.value += kInParts;
       if (sometimes(Ingredient::conditions, 40)) request.expected = subject.content;

@@ -1,4 +1,0 @@
-godwit_add_library(log_nodes
-  SOURCES download.cc lease.cc local_reads.cc moves.cc node_group.cc node_server.cc node_set.cc remote_node.cc
-          roles.cc
-  DEPS base world http codec store coordination transfer replica_format log log_primary group log_group)

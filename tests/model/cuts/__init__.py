@@ -1,1 +1,0 @@
-"""An executable model of cuts, promotion, return and replay. See ../README.md."""

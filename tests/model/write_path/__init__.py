@@ -1,1 +1,0 @@
-"""An executable model of the write path of a group with a primary. See ../README.md."""
