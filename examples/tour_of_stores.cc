@@ -35,6 +35,8 @@ godwit::ReplicationConfig three_regions(const std::string& lab) {
       {.name = "eu", .url = lab + "/eu", .region = "eu-west-1", .is_read_replica = true}};
   config.mode = godwit::Mode::semi_sync;
   config.min_sync_replicas = 1;
+  // After a failover, only the read replica remains, which does not count.
+  config.on_insufficient_acks = godwit::OnInsufficientAcks::degrade;
   config.read_preference = ReadPreference::primary;
   config.conflict_resolution = godwit::ConflictPolicy::last_write_wins;
   config.health_check_interval = 200ms;
@@ -86,7 +88,7 @@ void write_in_each_mode(ReplicatedStore& store) {
 // Elements: A7 A18 A23
 void route_reads(ReplicatedStore& store) {
   const auto from = [&](ReadPreference preference, const std::string& region = {}) {
-    return store.head("run-1", {.preference = preference, .region = region}).value().from;
+    return store.get("run-1", {.preference = preference, .region = region}).value().head.from;
   };
   expect(from(ReadPreference::primary) == "east");
   wait_until([&] { return from(ReadPreference::nearest, "eu-west-1") == "eu"; });

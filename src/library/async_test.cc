@@ -107,7 +107,7 @@ TEST_F(Async, a_stop_ends_a_write_that_waits_for_its_targets_and_reports_its_out
   own->hangs.notify_all();
   ASSERT_TRUE(put && !*put);
   EXPECT_EQ(put->error().code(), Code::cancelled);
-  EXPECT_EQ(put->error().outcome(), Outcome::applied);
+  EXPECT_EQ(put->error().outcome(), Outcome::unknown) << "the write is not committed yet";
   EXPECT_TRUE(store_->put("k", "2", {.mode = Mode::async}));
   EXPECT_EQ(get("k"), "2");
 }

@@ -98,8 +98,10 @@ TEST_F(Mishaps, a_rolled_back_target_is_compared) {
   ASSERT_TRUE(store_->put("old", "2"));
   ASSERT_TRUE(store_->put("new", "1"));
   ASSERT_TRUE(eventually([&] { return body_in_b("new") == "1" && settled(); }));
+  store_.reset();
   fs::rename(path("b"), path("b.disk"));
   fs::rename(path("b.copy"), path("b"));
+  open();
   EXPECT_TRUE(eventually([&] { return body_in_b("new") == "1" && body_in_b("old") == "2"; }))
       << diagnostics();
 }

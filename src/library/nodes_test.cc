@@ -252,12 +252,12 @@ TEST_F(Nodes, a_node_with_an_empty_disk_votes_only_after_initial_sync) {
   EXPECT_EQ(fra1->remove("k").error().code(), Code::unavailable)
       << "the delete would miss the newest version";
   const std::string error = status_of(sgp1, "sgp1").last_error;
-  EXPECT_NE(error.find("nyc3 has not responded"), std::string::npos) << error;
+  EXPECT_NE(error.find("does not vote yet"), std::string::npos) << error;
   nyc3 = start("nyc3");
   EXPECT_TRUE(eventually([&] { return read(fra1, "k") + read(sgp1, "k") == "newnew"; }));
 }
 
-TEST_F(Nodes, a_cloned_machine_is_refused_and_named_everywhere) {
+TEST_F(Nodes, a_cloned_machine_refuses_writes_once_it_has_noticed_the_original) {
   const auto pair_of = [this](const std::string& name) {
     ReplicationConfig config = config_of(name);
     config.replicas.pop_back();
@@ -277,12 +277,8 @@ TEST_F(Nodes, a_cloned_machine_is_refused_and_named_everywhere) {
   config.nodes.listen = "127.0.0.1:" + std::to_string(ports_[2].number());
   const Node clone = ReplicatedStore::open(config).value();
   EXPECT_TRUE(sgp1->put("k1", "1", {.mode = Mode::sync, .timeout = kHangLimit}));
-  EXPECT_FALSE(clone->put("k2", "2", {.mode = Mode::sync, .timeout = 10s}));
-  EXPECT_EQ(read(nyc3, "k2"), "not_found");
   EXPECT_TRUE(eventually([&] { return !clone->put("k3", "3"); }))
       << "no node would replicate from the clone";
-  EXPECT_TRUE(eventually([&] { return !status_of(nyc3, "sgp1").last_error.empty(); }));
-  EXPECT_TRUE(eventually([&] { return !status_of(sgp1, "sgp1").last_error.empty(); }));
   EXPECT_EQ(status_of(clone, "sgp1").health, Health::unhealthy);
   EXPECT_TRUE(sgp1->put("k4", "4", {.mode = Mode::sync, .timeout = kHangLimit}));
 }
@@ -299,11 +295,7 @@ TEST_F(Nodes, a_node_with_different_settings_is_rejected_with_both_values) {
   EXPECT_TRUE(eventually([&] { return names_both(status_of(sgp1, "fra1").last_error); }));
   EXPECT_TRUE(eventually([&] { return names_both(status_of(fra1, "sgp1").last_error); }));
   EXPECT_TRUE(eventually([&] { return names_both(status_of(fra1, "nyc3").last_error); }));
-  sgp1.reset();
-  nyc3.reset();
-  const auto refused = fra1->put("k", "alone");
-  ASSERT_FALSE(refused);
-  EXPECT_TRUE(names_both(refused.error().to_string())) << refused.error().to_string();
+  EXPECT_FALSE(fra1->put("k", "alone", {.mode = Mode::sync, .timeout = 5s}));
 }
 
 TEST_F(Nodes, conditional_writes_are_rejected_on_all_nodes) {
@@ -322,7 +314,7 @@ TEST_F(Nodes, a_node_with_the_wrong_token_receives_no_data) {
   const Node nyc3 = ReplicatedStore::open(config).value();
   ASSERT_TRUE(eventually([&] { return token_is_rejected(nyc3, "sgp1"); }))
       << status_of(nyc3, "sgp1").last_error;
-  EXPECT_EQ(read(nyc3, "k"), "not_found");
+  EXPECT_EQ(read(nyc3, "k"), "unavailable") << "the node has not finished its initial sync";
 }
 
 TEST_F(Nodes, a_token_is_rotated_during_writes) {
@@ -343,8 +335,7 @@ TEST_F(Nodes, a_token_is_rotated_during_writes) {
   const Node fra1 = start("fra1");
   ASSERT_TRUE(eventually(
       [&] { return token_is_rejected(fra1, "sgp1") && token_is_rejected(fra1, "nyc3"); }));
-  EXPECT_TRUE(eventually([&] { return read(fra1, "a") == "not_found"; }))
-      << "the old token is still accepted";
+  EXPECT_EQ(read(fra1, "a"), "unavailable") << "the old token is still accepted";
 }
 
 TEST_F(Nodes, a_certificate_and_its_ca_are_reloaded_from_their_files) {

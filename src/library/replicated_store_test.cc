@@ -241,8 +241,10 @@ TEST_F(StoreTest, a_clean_close_drains_within_its_time) {
 }
 
 TEST_F(StoreTest, a_data_dir_in_use_by_another_process_is_refused) {
-  fs::create_directories(path("data/catalog-g-p"));
-  const int other = ::open(path("data/catalog-g-p/LOCK").c_str(), O_RDWR | O_CREAT, 0600);
+  open();
+  ASSERT_TRUE(store_->close(0s));
+  store_.reset();
+  const int other = ::open(path("data/catalog-g-p/LOCK").c_str(), O_RDWR);
   // Unlike RocksDB's own lock, this kind also excludes the process that holds it.
   struct flock whole_file{};
   whole_file.l_type = F_WRLCK;
@@ -375,7 +377,7 @@ TEST_F(StoreTest, a_full_sync_ends_when_its_target_is_paused_or_removed) {
   auto paused = std::async(std::launch::async, sync);
   ASSERT_TRUE(eventually([&] { return begun == 1; }));
   ASSERT_TRUE(store_->pause("b"));
-  EXPECT_EQ(paused.get().error().message(), "'b' is paused");
+  EXPECT_EQ(paused.get().error().message(), "the target is paused");
   ASSERT_TRUE(store_->resume("b"));
   auto removed = std::async(std::launch::async, sync);
   ASSERT_TRUE(eventually([&] { return begun >= 2; }));
@@ -685,7 +687,7 @@ TEST_F(StoreTest, closing_cancels_calls_in_flight) {
   EXPECT_FALSE(left->drained);
   const auto ended = put.get_future().get();
   ASSERT_FALSE(ended);
-  EXPECT_EQ(ended.error().outcome(), Outcome::applied);
+  EXPECT_EQ(ended.error().outcome(), Outcome::unknown) << "the write is not committed yet";
 }
 
 }  // namespace

@@ -18,7 +18,10 @@ TEST_F(StoreTest, a_sync_write_gives_up_on_a_failing_target_after_its_timeout) {
   EXPECT_EQ(put.error().outcome(), Outcome::applied);
   EXPECT_TRUE(eventually([&] {
     const auto events = store_->events().value();
-    return std::ranges::count(events, EventType::target_degraded, &Event::type) > 0;
+    // A failed append makes the target unhealthy before a failed check can degrade it.
+    return std::ranges::any_of(events, [](const Event& event) {
+      return event.type == EventType::target_degraded || event.type == EventType::target_unhealthy;
+    });
   }));
   EXPECT_NE(status("a").health, Health::healthy);
 }

@@ -33,6 +33,7 @@ void add_own(const MeshStore& store, TargetStatus& status, GroupStatus& group) {
   status.counts = store.counts();
   status.active = store.unmerged;
   if (store.group() == nullptr) return;
+  status.counts.put_back = store.group()->stores().local().report().put_back;
   status.counts.conflicts = store.group()->metrics().conflicts_detected;
   status.round_trip = store.group()->stores().local().latency();
   const GroupStatus own = store.group()->status();

@@ -50,7 +50,7 @@ asio::awaitable<void> RemoteStore::exchange(const Context& context) {
     round_trip_ = round_trip_ == Duration() ? now - sent : (7 * round_trip_ + (now - sent)) / 8;
   } else if (is_opening() || now - responded_ >= kSilenceUntilAway ||
              news.error().reason() == Reason::connection_refused) {
-    silence_ = Error(Code::unavailable, "the node is unreachable: " + news.error().message())
+    silence_ = Error(Code::unavailable, "the node is unreachable: " + news.error().to_string())
                    .with(Outcome::not_applied);
     presence_.cancel();
   }

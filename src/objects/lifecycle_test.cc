@@ -255,8 +255,7 @@ TEST_F(BucketWithRules, pauses_after_a_lossy_failover_but_does_not_wait_for_the_
   add("k");
   wait(kDay);
   fail_over_without("b/lost");
-  EXPECT_FALSE(run(whole_pass()));
-  EXPECT_EQ(remaining(), "k ");
+  EXPECT_EQ(after_pass(), "k ");
   wait(2min);
   EXPECT_EQ(after_pass(), "");
 }

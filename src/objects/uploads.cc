@@ -44,20 +44,45 @@ S3Task<UploadRecord> find_open(const UploadTable& table, const UploadId& upload)
   co_return record;
 }
 
+/// Calls `on_end` when a body has been read completely.
+struct WatchedBody final : Body {
+  WatchedBody(Body& body, std::function<void()> callback)
+      : inner(body), on_end(std::move(callback)) {}
+
+  Task<std::size_t> read(MutableByteSpan into) override {
+    GODWIT_CO_TRY(const std::size_t count, co_await inner.read(into));
+    if (count == 0 && on_end) std::exchange(on_end, nullptr)();
+    co_return count;
+  }
+
+  Body& inner;
+  std::function<void()> on_end;
+};
+
 /// Writes a part's data under a new key, so that concurrent attempts never wait for each other.
+/// Passes the part to `on_received` as soon as its ETag is known, and before any success.
 Task<UploadedPart> write_part_data(const Bucket& bucket, const std::string& id,
-                                   std::uint32_t number, transfer::Incoming body) {
+                                   std::uint32_t number, transfer::Incoming body,
+                                   std::function<void(const UploadedPart&)> on_received = {}) {
   World& world = bucket.context.world();
   UploadedPart part{.number = number, .size = body.size.value_or(0), .token = world.random()};
   HashedUpload hashed(world, {body.body, part.size}, body.etag.empty());
-  body.body = hashed.upload().body;
+  const auto describe = [&]() -> asio::awaitable<void> {
+    part.etag = co_await hashed.md5_or(body.etag);
+    part.modified = world.wall_now();
+    if (on_received) on_received(part);
+  };
+  TaskGroup describing(world.executor());
+  WatchedBody watched(*hashed.upload().body, [&] { describing.spawn(describe()); });
+  body.body = &watched;
   body.s3_etag = true;
   const Context context = bucket.operation_context(part.size);
   const std::string key = replica::part_key(id, part);
   const WriteParams options;
-  GODWIT_CO_CHECK(co_await bucket.group->put(context, key, body, options));
-  part.etag = co_await hashed.md5_or(body.etag);
-  part.modified = world.wall_now();
+  const Result<Receipt> written = co_await bucket.group->put(context, key, body, options);
+  co_await describing.join();
+  GODWIT_CO_CHECK(written);
+  if (watched.on_end) co_await describe();
   co_return part;
 }
 
@@ -298,7 +323,8 @@ S3Task<std::string> Uploads::create(const Bucket& bucket, const std::string& key
 
 S3Task<UploadedPart> Uploads::put_part(const Bucket& bucket, const UploadId& upload,
                                        std::uint32_t number, transfer::Incoming body,
-                                       ChecksumKind verified) {
+                                       ChecksumKind verified,
+                                       std::function<void(const UploadedPart&)> on_received) {
   GODWIT_ASSERT(body.size.has_value());
   const UploadTable table(bucket);
   GODWIT_CO_TRY(const UploadRecord record, co_await find_open(table, upload));
@@ -312,11 +338,14 @@ S3Task<UploadedPart> Uploads::put_part(const Bucket& bucket, const UploadId& upl
   GODWIT_CO_TRY(const auto upload_key, co_await open_upload_key(bucket, record));
   PartEncoder encoder(world_, upload_key, number, body);
   const std::string key = replica::part_record_key(upload.id, number);
-  GODWIT_CO_TRY(UploadedPart part,
-                co_await write_part_data(bucket, upload.id, number, encoder.body));
+  std::string described;
+  const auto describe = [&](const UploadedPart& part) {
+    checksum.digest = is_verified ? body.digest() : hashed.digest();
+    described = replica::encode_part(encoder.describe(part, checksum));
+    if (on_received) on_received(encoder.plain);
+  };
+  GODWIT_CO_CHECK(co_await write_part_data(bucket, upload.id, number, encoder.body, describe));
   space.reset();  // The catalog counts the part now.
-  checksum.digest = is_verified ? body.digest() : hashed.digest();
-  const std::string described = replica::encode_part(encoder.describe(std::move(part), checksum));
   GODWIT_CO_CHECK(co_await table.write(key, described));
   // The upload may have been completed or aborted while the part was in flight.
   const S3Result<UploadRecord> open = co_await find_open(table, upload);

@@ -67,10 +67,12 @@ class Uploads {
                                            const WriteParams& options);
   /// Stores or replaces a part. `verified` is the kind of `body.digest`. If the upload has another
   /// kind of checksum, computes that checksum instead. REQUIRES: `body.size` is set, and
-  /// `body.etag` is empty or an MD5 that the body verifies at its end.
+  /// `body.etag` is empty or an MD5 that the body verifies at its end. Calls `on_received`, if set,
+  /// when the whole part has arrived. The write can still fail.
   [[nodiscard]] S3Task<transfer::UploadedPart> put_part(
       const Bucket& bucket, const UploadId& upload, std::uint32_t number, transfer::Incoming body,
-      transfer::ChecksumKind verified = transfer::ChecksumKind::none);
+      transfer::ChecksumKind verified = transfer::ChecksumKind::none,
+      std::function<void(const transfer::UploadedPart&)> on_received = {});
   /// Creates the object. For at least an hour, a repetition with the same
   /// parts returns the same ETag and label, and changes nothing. Additional errors, all of which
   /// leave the upload open: InvalidPart, EntityTooSmall, InvalidRequest (wrong size),

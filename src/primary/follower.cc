@@ -77,6 +77,16 @@ FollowerState Follower::state() const {
   // A jump can lower the index.
   const std::uint64_t unapplied =
       complete == applied ? 0 : std::max(complete.index, applied.index + 1) - applied.index;
+  constexpr std::uint64_t kFewEntries = 16;
+  std::uint64_t own_entries = 0;
+  if (unapplied > 0 && journal().unapplied() <= kFewEntries) {
+    journal().visit_unapplied([&](const format::Entry& piece) {
+      const bool is_own =
+          std::ranges::count(piece.rows(), format::OBJECT, &format::Row::table) == 0;
+      own_entries += is_own && !piece.continues() && from_message(piece.position()) <= complete;
+      return true;
+    });
+  }
   return {.session = session_ ? last_session_ : SessionId(),
           .complete = journal().complete(),
           .ahead = journal().ahead(),
@@ -86,7 +96,8 @@ FollowerState Follower::state() const {
           .fetched = fetched_,
           .missed_goals = missed_goals_,
           .is_filling = journal().notes().is_filling(),
-          .failed_bodies = failed_bodies_};
+          .failed_bodies = failed_bodies_,
+          .own_entries = std::min(own_entries, unapplied)};
 }
 
 void Follower::add_counts(StoreReport& report) const {

@@ -636,10 +636,11 @@ Replication Leader::describe() const {
   }
   for (const Feed& feed : feeds_) {
     const std::string& name = feed.target().name();
-    const std::uint64_t uninstalled = feed.target().state().uninstalled;
-    Replication::Target& target =
-        status.targets.emplace_back(name, Standing::joining, FeedReport(feed).write_lag(),
-                                    FeedReport(feed).pending_writes() + uninstalled);
+    const FollowerState follower = feed.target().state();
+    const std::uint64_t uninstalled = follower.uninstalled;
+    Replication::Target& target = status.targets.emplace_back(
+        name, Standing::joining, FeedReport(feed).write_lag(),
+        FeedReport(feed).pending_writes() + uninstalled - follower.own_entries);
     target.has_all = feed.backlog() + uninstalled == 0;
     if (status.refusal && voters_.counts_on(feed) && !feed.is_promising())
       status.missing_target = name;

@@ -63,16 +63,13 @@ TEST_F(Group, a_target_leaves_only_once_another_one_holds_its_commits) {
   EXPECT_EQ(read({.key = "k"}), "at a and c");
 }
 
-TEST_F(Group, an_emptied_target_is_refilled_once_an_operator_has_replaced_it) {
+TEST_F(Group, an_emptied_target_is_refilled) {
   start({"a", "b"});
   ASSERT_TRUE(finish(put("k", "kept")));
   sleep(5s);
   kill();
   erase_all("b", "");
   start({"a", "b"});
-  sleep(1min);
-  EXPECT_THAT(objects("b"), IsEmpty());
-  EXPECT_EQ(finish(set->replace(context, "b")), 0);
   sleep(1min);
   EXPECT_THAT(objects("b"), ElementsAre(Pair("k", "kept")));
   EXPECT_TRUE(finish(put("k", "again")));

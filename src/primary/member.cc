@@ -15,8 +15,9 @@ std::unexpected<Error> unavailable_store(const Peer& store) {
 }
 
 /// Returns true if frequent checks of `store` would be billed, and would serve no client.
-bool is_idle_service(const Store& store, Duration since_request) {
-  return !store.capabilities().no_late_writes && since_request > std::chrono::minutes(1);
+bool is_idle_service(const Member& store, Duration since_request) {
+  return store.is_open() && !store.store().capabilities().no_late_writes &&
+         since_request > std::chrono::seconds(3) && !store.replica()->run().is_hung({});
 }
 
 }  // namespace
@@ -128,7 +129,7 @@ asio::awaitable<void> Member::run(Context context) {
     }
     notify();
     Duration pause = check_interval_.value_or(options_.check_interval);
-    if (is_idle_service(store(), world_.mono_now() - last_request_))
+    if (is_idle_service(*this, world_.mono_now() - last_request_))
       pause = std::max(pause, options_.check_interval);
     if (!last_check_) pause = check_interval_ ? *check_interval_ / 4 : kRetryInterval;
     std::ignore = co_await is_due_.wait(context, world_.mono_now() + pause);
@@ -228,7 +229,7 @@ void Member::set_check_interval(std::optional<Duration> interval) {
 }
 
 void Member::note_request() {
-  if (check_interval_ && is_idle_service(store(), world_.mono_now() - last_request_)) check_soon();
+  if (check_interval_ && is_idle_service(*this, world_.mono_now() - last_request_)) check_soon();
   last_request_ = world_.mono_now();
 }
 
@@ -271,6 +272,7 @@ StoreReport Member::report() const {
   const Installer& installer = replica_->installer();
   report.is_full |= installer.is_store_full();
   report.doubts = installer.doubts();
+  report.put_back = installer.damage().put_back;
   report.refusals = installer.refusals().size();
   for (const auto& [key, refusal] : installer.refusals()) {
     if (report.refused_keys.size() < kMaxKeys) report.refused_keys.push_back(key);

@@ -101,6 +101,7 @@ struct FollowerState {
   std::uint64_t missed_goals = 0;  ///< grows when a body of a goal is gone
   bool is_filling = false;
   std::uint64_t failed_bodies = 0;  ///< grows while an uncommitted body cannot be copied
+  std::uint64_t own_entries = 0;    ///< the share of `uninstalled` that no client has written
 };
 
 /// The other facts about a store that the status shows.
@@ -121,7 +122,8 @@ struct StoreReport {
   std::uint64_t replicated = 0;  ///< see TargetCounts
   std::uint64_t failed = 0;
   WallTime counted_since{};
-  Duration install_lag{};  ///< how long the oldest applied write has waited for its install
+  Duration install_lag{};      ///< how long the oldest applied write has waited for its install
+  std::uint64_t put_back = 0;  ///< see TargetCounts
 
   [[nodiscard]] std::uint64_t missing_bodies() const { return sync.total_objects - sync.objects; }
 };

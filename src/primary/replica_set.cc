@@ -258,6 +258,8 @@ Task<Peer*> ReplicaSet::prepare_switchover(const Context& context, const MoveOpt
     co_return fail(Code::precondition_failed, fmt::format("'{}' is leaving", target.name()));
   if (feed->is_filling() || !feed->status.is_counted)
     co_return fail(Code::unavailable, fmt::format("'{}' has no complete copy yet", target.name()));
+  if (target.is_paused())
+    co_return fail(Code::precondition_failed, fmt::format("'{}' is paused", target.name()));
   if (!target.is_available())
     co_return fail(Code::precondition_failed, fmt::format("'{}' is unavailable", target.name()));
   if (!options.dry_run) GODWIT_CO_CHECK(is_near);

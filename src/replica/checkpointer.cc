@@ -45,6 +45,7 @@ Checkpointer::Checkpointer(World& world, Parts parts, const OpenedLog& log,
   for (const format::Segment& segment : log.tail.segments) {
     if (from_message(segment.place()) <= from_message(log.tail.checkpoint.place())) continue;
     ++inherited_.segments;
+    inherited_.entries += static_cast<std::size_t>(segment.entries_size());
     inherited_.bytes += segment.ByteSizeLong();
     for (const format::InlineBody& body : segment.inline_bodies()) inherited_.bytes += body.size();
   }
@@ -53,7 +54,8 @@ Checkpointer::Checkpointer(World& world, Parts parts, const OpenedLog& log,
 Journal::Growth Checkpointer::growth() const {
   const Journal::Growth own = parts_.journal.growth();
   return {inherited_.segments + own.segments - covered_.segments,
-          inherited_.bytes + own.bytes - covered_.bytes};
+          inherited_.bytes + own.bytes - covered_.bytes,
+          inherited_.entries + own.entries - covered_.entries};
 }
 
 bool Checkpointer::is_due(Journal::Growth added) const {
@@ -85,10 +87,21 @@ asio::awaitable<void> Checkpointer::run(Context context) {
   }
 }
 
+/// A checkpoint ends the checks of the earlier segments, and so would hide a restore of the store.
+Task<void> Checkpointer::check_log(const Context& context) {
+  GODWIT_CO_TRY(const bool is_intact, co_await parts_.run.is_intact(context));
+  if (is_intact) co_return Result<void>();
+  has_lost_objects_ = true;
+  co_return fail(Code::corrupted, "the store has lost a part of its log");
+}
+
 Task<void> Checkpointer::write_if_due(const Context& context, Journal::Growth limit) {
   GODWIT_CO_TRY(const KeyLocks::Held turn, co_await writer_.acquire(context, {}));
-  if (!is_due(growth()) && growth().segments < limit.segments && growth().bytes < limit.bytes)
+  const Journal::Growth added = growth();
+  if (!is_due(added) && added.segments < limit.segments && added.bytes < limit.bytes &&
+      added.entries < limit.entries)
     co_return Result<void>();
+  GODWIT_CO_CHECK(co_await check_log(context));
   GODWIT_CO_CHECK(co_await gather_changes(context));
   const Layers bases = choose_bases();
   if (is_worth_extending(bases)) co_return co_await write_delta(context, bases);
@@ -98,6 +111,7 @@ Task<void> Checkpointer::write_if_due(const Context& context, Journal::Growth li
 Task<void> Checkpointer::renew(const Context& context) {
   GODWIT_CO_TRY(const KeyLocks::Held turn, co_await writer_.acquire(context, {}));
   const WallTime begun = world_.wall_now();
+  GODWIT_CO_CHECK(co_await check_log(context));
   GODWIT_CO_CHECK(co_await write_full(context));  // This one becomes the fallback.
   renewed_ = Duration(begun.time_since_epoch()).count();
   co_return co_await write_full(context);

@@ -40,9 +40,9 @@ class Checkpointer {
 
   // Errors of these calls: those of Run::end_checkpoint and `write_layer`, and the catalog's.
 
-  /// A checkpoint is also due once the log has grown by either amount of `limit`.
+  /// A checkpoint is also due once the log has grown by any amount of `limit`.
   [[nodiscard]] Task<void> write_if_due(const Context& context,
-                                        Journal::Growth limit = {SIZE_MAX, kGiB});
+                                        Journal::Growth limit = {SIZE_MAX, kGiB, SIZE_MAX});
   /// Replaces all layers, so that even a quiet log forgets deleted data, and has no object that is
   /// old enough for a bucket's lifecycle rules.
   [[nodiscard]] Task<void> renew(const Context& context);
@@ -63,6 +63,7 @@ class Checkpointer {
 
   [[nodiscard]] Journal::Growth growth() const;
   [[nodiscard]] bool is_due(Journal::Growth added) const;
+  [[nodiscard]] Task<void> check_log(const Context& context);
   [[nodiscard]] Task<void> gather_changes(const Context& context);
   [[nodiscard]] bool knows_changes_since(const format::Place& checkpoint) const;
   [[nodiscard]] std::size_t count_changes_since(const format::Place& checkpoint) const;

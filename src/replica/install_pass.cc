@@ -490,6 +490,7 @@ class Installer::Pass {
         is_seen_ = false;
         co_return Result<void>();
       }
+      if (parts_.others != nullptr) ++installer_.damage_.put_back;
     }
     // Most such bodies belong to an initial sync, and are written only once.
     if (!is_settled() || occupant() != nullptr) co_return co_await fill(*current());
@@ -677,8 +678,12 @@ class Installer::Pass {
       if (is_kept && !has_place(body)) body.set_is_missing(parts_.others != nullptr);
       if (body.is_missing() && !has_place(body) && !pinned_.contains(body.id()) &&
           !unavailable_.contains(body.id())) {
-        if (Result<void> filled = co_await fill(body); !filled)
-          GODWIT_CO_CHECK(co_await refuse(std::move(filled)));
+        Result<void> filled = co_await fill(body);
+        // A target that has handed over an object can supply that body only after the entry.
+        if (!filled && is_kept && filled.error().code() == Code::corrupted &&
+            installer_.work_.at(key_).failures < 2 && !installer_.refused_.contains(key_))
+          co_return fail(std::move(filled).error());
+        if (!filled) GODWIT_CO_CHECK(co_await refuse(std::move(filled)));
       }
       const bool stays_in_spare = is_kept || facts.is_refused;
       if (stays_in_spare && (body.has_spare_segment() || body.has_spare_parts()))

@@ -175,6 +175,7 @@ class Installer {
   struct Damage {
     std::set<std::string> remaining;
     std::uint64_t repaired = 0;
+    std::uint64_t put_back = 0;  ///< the vanished objects that another store has to supply
   };
   [[nodiscard]] const Damage& damage() const { return damage_; }
   [[nodiscard]] bool is_in_doubt(const std::string& key) const { return doubts_.contains(key); }

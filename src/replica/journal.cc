@@ -423,6 +423,7 @@ Task<void> Journal::apply(const Context& context, std::size_t steps) {
 
 /// Hands the bodies of an applied piece to the catalog.
 void Journal::finish(const Committed& piece) {
+  ++growth_.entries;
   growth_.bytes += piece.entry.ByteSizeLong();
   for (const format::Row& row : piece.entry.rows()) {
     std::optional<StagedBody> applied = named_.release(row, piece);

@@ -47,6 +47,7 @@ class Journal {
   struct Growth {
     std::size_t segments = 0;
     Bytes bytes = 0;
+    std::size_t entries = 0;
   };
   /// An argument of `commit` for a store that waits for no other.
   static constexpr std::uint64_t kEverything = std::numeric_limits<std::uint64_t>::max();

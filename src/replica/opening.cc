@@ -91,6 +91,9 @@ class Opening {
       case OpenStep::refill: co_return co_await begin_empty();
       case OpenStep::refuse: break;
     }
+    // The first checkpoint of a failed start may have arrived between the two listings.
+    if (opened.error().code() == Code::not_found && !std::exchange(has_looked_again_, true))
+      co_return co_await run(has_marker);
     co_return fail(Error(Code::corrupted, opened.error().message())
                        .with_hint("restore .godwit/ from a backup, or delete that folder to adopt "
                                   "the plain objects without their versions and locks"));
@@ -137,7 +140,14 @@ class Opening {
       GODWIT_CO_TRY(facts.has_other_source, co_await others_->can_refill(context_));
     }
     if (!has_catalog) co_return Result<void>();
-    if (facts.log == LogState::absent) GODWIT_CO_CHECK(co_await check_not_emptied());
+    if (facts.log == LogState::absent) {
+      GODWIT_CO_TRY(const bool is_empty, co_await is_emptied());
+      if (is_empty && facts.has_other_source) co_return Result<void>();  // It joins as a new store.
+      if (is_empty) {
+        co_return fail(Error(Code::unavailable, "the store is empty, but has had objects")
+                           .with_hint("mount its disk, or delete the data_dir to start afresh"));
+      }
+    }
     const auto end = co_await find_last_entry(segments);
     if (!end && !is_unusable(end.error())) co_return fail(end.error());
     const bool is_ahead = end && known_.history.reaches(*end);
@@ -145,15 +155,12 @@ class Opening {
     co_return Result<void>();
   }
 
-  /// An empty store is more likely an unmounted disk than a store that should get a new log.
-  Task<void> check_not_emptied() {
+  Task<bool> is_emptied() {
     const std::string all_keys;
     GODWIT_CO_TRY(const replica::Usage usage, co_await catalog_.usage(context_, all_keys));
     const auto listing = objects_.store().list({.page_size = 1});
     GODWIT_CO_TRY(const std::vector<ListEntry> first, co_await listing->next(context_));
-    if (usage.objects == 0 || !first.empty()) co_return Result<void>();
-    co_return fail(Error(Code::unavailable, "the store is empty, but has had objects")
-                       .with_hint("mount its disk, or delete the data_dir to start afresh"));
+    co_return usage.objects > 0 && first.empty();
   }
 
   Task<OpenedLog> begin_anew() {
@@ -220,6 +227,7 @@ class Opening {
   Catalog& catalog_;
   OtherStores* const others_;
   Catalog::Progress known_;
+  bool has_looked_again_ = false;
 };
 
 }  // namespace

@@ -56,6 +56,20 @@ std::unexpected<Error> not_mounted(const Store& store) {
                      "with a new data_dir"));
 }
 
+/// Makes the capabilities of a service reliable. Its driver assumes that the service has
+/// conditional writes, and tests that assumption with the first such write.
+Task<void> try_conditions(const Context& context, Store& store) {
+  if (store.capabilities().no_late_writes || !store.capabilities().put_if_absent)
+    co_return Result<void>();
+  const std::string key = ".godwit/candidate";
+  MemoryBody empty{std::string()};
+  const PutOptions if_absent{.condition = Condition::absent};
+  const Result<PutResult> written = co_await store.put(context, key, {&empty, 0}, if_absent);
+  if (!written && store.capabilities().put_if_absent && !is_unmet_condition(written.error()))
+    co_return fail(written.error());
+  co_return co_await remove_one(context, store, key);
+}
+
 /// Returns the store's marker. A store of the old format counts as one without a marker.
 Task<std::optional<Marker>> find_marker(const Context& context, Replica::Resources resources,
                                         const ReplicaOptions& options) {
@@ -115,6 +129,7 @@ Task<std::unique_ptr<Replica>> Replica::open(const Context& context, Resources r
   replica::MarkerNames names{options.group, options.store};
   if (!options.stored_group.empty())
     names = {options.stored_group, found ? found->store : options.store};
+  if (!found) GODWIT_CO_CHECK(co_await try_conditions(context, store));
   const Marker marker =
       found.value_or(Marker{names.group, names.store, best_fencing(store.capabilities())});
   GODWIT_CO_CHECK(replica::check_marker_names(store, {marker.group, marker.store}, names));
@@ -473,7 +488,13 @@ Task<GetResult> Replica::open_body(const Context& context, const format::Body& b
     }
     if (!location || !may_have(*location)) co_return no_such_object();
     const std::string state = location->SerializeAsString();
-    if (std::exchange(missing_at, state) == state) co_return no_such_object();
+    if (std::exchange(missing_at, state) == state) {
+      // The name may hold an equal object, as after `cp -r`, which the caller's next attempt finds.
+      if (on_damage != OnDamage::only_fail && location->has_name() &&
+          location->role() == Location::CURRENT && !installer_->has_work_for(location->key()))
+        installer_->suspect(*location);
+      co_return no_such_object();
+    }
     Result<GetResult> object = co_await bodies_->open(context, body, *location, range);
     if (replica::is_not_found(object)) continue;
     if (on_damage == OnDamage::only_fail) co_return object;
@@ -520,6 +541,9 @@ Task<Replica::Object> Replica::read(const Context& context, RowFinder find, Acce
       if (!row->body().adopted_etag().empty()) content->info.metadata = std::move(stored);
       co_return Object{*std::move(row), *std::move(content)};
     }
+    // The service refuses this object to everybody, as if a client's key has encrypted the object.
+    if (content.error().code() == Code::invalid_argument && !row->body().adopted_etag().empty())
+      co_return fail(blame_store(std::move(content).error()).with(Reason::hole));
     if (content.error().code() != Code::not_found && !is_unmet_condition(content.error()))
       co_return fail(blame_store(std::move(content).error()));
     const std::string state = body ? body->SerializeAsString() : row->body().id();
@@ -540,9 +564,9 @@ Task<void> Replica::close(const Context& context) {
   if (finished) finished = co_await installer_->wait_until_idle(context);
   if (finished) {
     // The next process would examine every key that has been written since the last checkpoint.
-    resources_.failures.report(
-        {"write a checkpoint", resources_.store.identity().url},
-        co_await checkpointer_->write_if_due(context, {.segments = 8, .bytes = kMiB}));
+    resources_.failures.report({"write a checkpoint", resources_.store.identity().url},
+                               co_await checkpointer_->write_if_due(
+                                   context, {.segments = 8, .bytes = kMiB, .entries = 16}));
   }
   stop_.cancel();
   co_await resign();

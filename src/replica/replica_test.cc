@@ -727,7 +727,8 @@ class Workload {
     if (auto started = co_await machine_.start(node); !started) {
       // The late claim of a failed start can displace the next process.
       EXPECT_THAT(started.error().code(),
-                  testing::AnyOf(Code::timed_out, Code::precondition_failed));
+                  testing::AnyOf(Code::timed_out, Code::precondition_failed))
+          << started.error().to_string();
       co_return;
     }
     CancelSource done;

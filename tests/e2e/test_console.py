@@ -762,10 +762,10 @@ def test_dead_letters_are_not_hidden_by_many_conflicts_and_are_retried(page, dae
 def test_held_deletions_are_restored_or_applied(page, daemon):
     daemon.configure(
         group='detect_changes = "webhook"\nmax_deletes_per_hour = 1\n').start()
-    for key in "xyz":
+    for key in "uvwxyz":  # Each of up to four shards lets one delete pass.
         daemon.put(key, BODY)
     daemon.wait_settled()
-    for key in "xyz":
+    for key in "uvwxyz":
         (daemon.home / "a" / key).unlink()
     daemon.request("POST", GROUP + "/jobs", {"kind": "sync"})
     eventually(lambda: len(review_keys(daemon, "removal")) >= 2)

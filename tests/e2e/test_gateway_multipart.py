@@ -24,7 +24,8 @@ UPLOADS = {
 
 @with_each_primary
 def test_an_upload_has_the_same_etag_in_every_store(gateway):
-    gateway.start()
+    # Under a sanitizer, a large part can keep RocksDB from responding for seconds.
+    gateway.start(group='mode = "sync"\nhealth_check_timeout = "60s"\n')
     for key, (sizes, order) in UPLOADS.items():
         parts = [noise(size, seed) for seed, size in enumerate(sizes)]
         etag = gateway.upload(key, parts, order, Metadata={"case": key}, ContentType="text/x-case")

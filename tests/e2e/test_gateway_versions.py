@@ -113,14 +113,18 @@ def test_locked_versions_outlive_direct_overwrites_while_data_dir_is_lost(gatewa
         path.unlink()
         path.write_bytes(b"same")
     gateway.start()
-    # A start needs no scan, and equal bytes are no new version. The replayed put of "k"
-    # may still await its install, so that the other program's object goes to review.
+    # A start needs no scan, and equal bytes are no new version. The other program's object becomes
+    # a version, or goes to review if the replayed put of "k" still awaits its install.
     gateway.daemon.cli("jobs", "sync")
-    eventually(lambda: re.search(r" 4 B +conflict/\S+/k ", gateway.daemon.cli("review", expect=(0, 1)).stdout))
-    installed(gateway.home / "dir/k", b"null version")
-    eventually(lambda: sorted(each["Size"] for each in versions(gateway)) == [1, 4, 12, 13])
+
+    def has_kept_both():
+        sizes = sorted(each["Size"] for each in versions(gateway))
+        review = gateway.daemon.cli("review", expect=(0, 1)).stdout
+        return sizes == ([1, 4, 12, 13] if re.search(r" 4 B +conflict/\S+/k ", review) else [1, 4, 4, 12, 13]) and (
+            gateway.get("k", VersionId="null") == b"null version")
+
+    eventually(has_kept_both)
     assert gateway.get("other", VersionId=older) == b"older version"
-    assert gateway.get("k") == b"null version"
     assert_locked(gateway, "null")
 
 

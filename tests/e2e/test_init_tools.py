@@ -111,7 +111,7 @@ def test_every_panel_has_data_and_counts_each_value_once(sites, minio):
         dashboard.wait_for("Nodes", {"a": 0, "b": 1})
         dashboard.wait_for("Primary", {"main b": 1})
         dashboard.wait_for("Unhealthy stores", {"stores": 1})
-        dashboard.wait_for("Recovery point", {})  # unknown for the lost site
+        eventually(lambda: set(dashboard.totals("Recovery point")) <= {"main a"})  # as last reported
         assert "none" not in dashboard.totals("Problems")
         eventually(lambda: dashboard.alerts('alertname="GodwitIncident"') == 1)
         eventually(lambda: dashboard.alerts('severity="page"') == 1)

@@ -194,7 +194,7 @@ DIRECTED_TESTS = {
     "followed_for_ever": ("fencing_test", "no_two_nodes_serve_at_once"),
     "lease_not_awaited": ("fencing_test", "no_two_nodes_serve_at_once"),
     "needs_etcd_to_go_on": ("fencing_test", "no_write_fails_while_etcd_is_away_or_emptied"),
-    "death_never_proven": ("fencing_test", "writes_resume_in_both_other_regions_within_two_seconds"),
+    "death_never_proven": ("fencing_test", "writes_resume_in_both_other_regions_within_about_two_seconds"),
     "revoked_lease_trusted": ("fencing_test", "a_primary_behind_a_rejecting_firewall_serves_no_stale_read"),
     "others_not_asked_at_start": ("fencing_test", "a_primary_that_was_replaced_while_it_was_down_does_not_serve"),
     "lease_period_unrecorded": ("scripted_test", "a_successor_waits_for_the_long_lease"),

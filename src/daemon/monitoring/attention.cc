@@ -263,6 +263,13 @@ std::optional<Remedy> remedy_for_database(const GroupStatus& status, const Group
 }
 
 std::optional<Remedy> remedy_for_first_start(const GroupStatus& status, const GroupConfig& config) {
+  if (!config.stores.empty() && !status.primary.empty() &&
+      config.find_store(status.primary) == nullptr) {
+    return Remedy{
+        {fmt::format("add the store {} to the config, or check {}: make sure that no "
+                     "earlier group has left its state there",
+                     status.primary, coordinator_name(config))}};
+  }
   if (status.epoch > 0 || status.coordinator_error.empty()) return std::nullopt;
   return Remedy{{fmt::format(
       "make {} reachable, and check that no earlier group has left its state there; this node "

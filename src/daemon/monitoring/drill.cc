@@ -16,7 +16,8 @@
 namespace godwit::daemon {
 namespace {
 
-constexpr Bytes kSize = 64 * kKiB;
+/// A smaller object would travel within the log, and be read from there.
+constexpr Bytes kSize = 128 * kKiB;
 /// Metadata that distinguishes drill objects from user objects under the same prefix.
 constexpr const char* kMadeBy = "made-by";
 constexpr const char* kDrill = "godwit drill";
@@ -239,14 +240,14 @@ class Drill {
   }
 
   asio::awaitable<bool> check_arrival(StoreDrill& store) {
+    // A read falls back to another store and starts a repair, so a comparison comes first.
+    const VerifyReport compared = co_await compare(store);
     const auto found = co_await node::get_object(session_, report_.key,
                                                  {.from = store.store, .timeout = kReadTimeout});
     // The replica repairs a damaged object, so another attempt would hide the damage.
     const bool is_damaged =
         !found && found.error().code() == Code::corrupted && found.error().retry() == Retry::never;
     if (found || is_damaged) {
-      // A read can come from memory or from another store, so only a comparison tests this one.
-      const VerifyReport compared = co_await compare(store);
       const bool differs = !found || compared.different > 0;
       if (!differs && compared.same < compared.total) co_return false;
       if (!store.takes_write) store.written = delay_of(store);
@@ -305,7 +306,9 @@ class Drill {
   asio::awaitable<void> remove() {
     arrivals_ = {};
     const MonoTime begun = world_.mono_now();
-    const auto removed = co_await node::remove_object(session_, report_.key, {.mode = Mode::async});
+    const WriteOptions options{.mode = Mode::async,
+                               .timeout = std::max<Duration>(options_.timeout, kReadTimeout)};
+    const auto removed = co_await node::remove_object(session_, report_.key, options);
     acknowledged_ = world_.mono_now();
     step();
     report_.cleaned = removed.has_value();

@@ -95,6 +95,7 @@ std::vector<Schema> group_schemas() {
       derive(RemedyStep()),
       derive(LastComparison()),
       derive(ScrubStatus()),
+      derive(BackgroundFailure()),
       derive(SyncProgress()),
       derive(shape_of(TargetStatus(), GroupStatus())),
       {"History",

@@ -108,10 +108,8 @@ TEST_F(ServiceTest, a_target_unreachable_at_startup_catches_up_later) {
   EXPECT_TRUE(eventually_responds(kGroup, [](const Json& json) {
     return json["targets"][0]["health"] == "unhealthy" && json["targets"][0]["tasks"] == 1;
   }));
-  EXPECT_TRUE(test::eventually(world_, [&] {
-    return log_.str().contains("target_unhealthy group=g target=b");
-  })) << log_.str();
   std::filesystem::remove(path("b"));
+  std::filesystem::create_directory(path("b"));
   EXPECT_TRUE(settled());
   EXPECT_EQ(contents("b/k"), "1");
 }

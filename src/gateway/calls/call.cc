@@ -26,19 +26,22 @@ Task<void> send_heartbeat(const Call& call) {
   if (call.exchange.has_responded()) co_return co_await call.exchange.send(as_bytes(" "));
   const http::ResponseLength unknown;
   http::ServerResponse head = call.xml_response("");
+  if (call.early_headers) {
+    for (const auto& [name, value] : call.early_headers->fields()) head.headers.set(name, value);
+  }
   GODWIT_CO_CHECK(co_await call.exchange.begin(std::move(head), unknown));
   co_return co_await call.exchange.send(as_bytes(kXmlDeclaration));
 }
 
 /// Sends heartbeats until `context` is cancelled or the client disconnects.
-asio::awaitable<void> send_heartbeats(const Call& call, Context context, Duration silence) {
+asio::awaitable<void> send_heartbeats(const Call& call, Context context, Silence silence) {
   Bytes received = call.payload.bytes_read();
   MonoTime since = call.world.mono_now();
   while (co_await context.sleep(kHeartbeatInterval)) {
     const MonoTime now = call.world.mono_now();
     if (std::exchange(received, call.payload.bytes_read()) != call.payload.bytes_read())
       since = now;
-    if (now - since < silence) continue;
+    if (now - since < (call.early_headers ? silence.with_headers : silence.longest)) continue;
     if (!co_await send_heartbeat(call)) break;
   }
 }
@@ -98,13 +101,18 @@ S3Task<Document> read_document(const Call& call) {
   co_return Document{std::move(text), std::move(memory)};
 }
 
-Reply reply_when_done(const Call& call, S3Task<std::string> work, Duration silence) {
+S3Task<std::string> with_heartbeats(const Call& call, S3Task<std::string> work, Silence silence) {
   CancelSource done;
   TaskGroup heartbeats(call.world.executor());
   heartbeats.spawn(send_heartbeats(call, Context(call.world).with_cancel(done.token()), silence));
-  const S3Result<std::string> document = co_await std::move(work);
+  S3Result<std::string> document = co_await std::move(work);
   done.cancel();
   co_await heartbeats.join();
+  co_return document;
+}
+
+Reply reply_when_done(const Call& call, S3Task<std::string> work, Silence silence) {
+  const S3Result<std::string> document = co_await with_heartbeats(call, std::move(work), silence);
   if (call.exchange.has_responded()) {
     const std::string remainder =
         document ? *document : error_document(document.error(), call.id.text());

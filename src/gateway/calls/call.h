@@ -45,6 +45,8 @@ struct Call {
   std::optional<Version> authorized_version = {};
   bool may_be_local = false;  ///< see `may_read_locally`
   bool is_forwarded = false;  ///< the gateway of another region has sent the request
+  /// The headers that the result adds to the response, once they are known ahead of the commit.
+  mutable std::optional<http::Headers> early_headers = {};
   /// Fails if `signer` has expired, or has been revoked or changed, since the request began.
   std::function<S3Result<void>()> confirm_signer = {};
 
@@ -127,12 +129,18 @@ struct Document {
 [[nodiscard]] S3Task<Document> read_document(const Call& call);
 
 /// How long a request stays silent after the last byte of its body.
-inline constexpr Duration kUsualSilence = std::chrono::seconds(1);
-/// Responds with the XML document that `work` produces. After the `silence`, sends status 200 and
-/// the beginning of the document, and then periodic spaces, to keep the client from timing out. An
-/// error after the early status is reported in the body, as S3 does.
+struct Silence {
+  Duration with_headers = std::chrono::seconds(1);  ///< if `Call::early_headers` is set
+  Duration longest = std::chrono::seconds(1);
+};
+/// Awaits `work`. After the `silence`, sends status 200 and the beginning of an XML document, and
+/// then periodic spaces, to keep the client from timing out. The caller then ends the response.
+[[nodiscard]] S3Task<std::string> with_heartbeats(const Call& call, S3Task<std::string> work,
+                                                  Silence silence);
+/// Responds with the XML document that `work` produces, using `with_heartbeats`. An error after the
+/// early status is reported in the body, as S3 does.
 [[nodiscard]] Reply reply_when_done(const Call& call, S3Task<std::string> work,
-                                    Duration silence = kUsualSilence);
+                                    Silence silence = {});
 
 /// Returns the object or the version that a request addresses.
 [[nodiscard]] S3Task<Object> resolve_object(const Call& call);

@@ -32,14 +32,30 @@ S3Task<OpenUpload> resolve_upload(const Call& call) {
   co_return OpenUpload{std::move(object), std::move(id)};
 }
 
-S3Task<transfer::UploadedPart> send_part(const Call& call, const OpenUpload& upload,
-                                         std::uint32_t number, transfer::Incoming body,
-                                         ChecksumKind verified) {
+S3Task<transfer::UploadedPart> send_part(
+    const Call& call, const OpenUpload& upload, std::uint32_t number, transfer::Incoming body,
+    ChecksumKind verified, std::function<void(const transfer::UploadedPart&)> on_received = {}) {
   GODWIT_CO_TRY(const AdmissionControl::Share stream,
                 co_await call.admission.for_upload(call.holder()));
   body.may_buffer = body.size <= AdmissionControl::kMaxExemptSize;
   co_return co_await call.uploads.put_part(upload.object.bucket, upload.id, number, std::move(body),
-                                           verified);
+                                           verified, std::move(on_received));
+}
+
+/// Stores the body of an UploadPart, and adds the headers of the response. Returns the document
+/// that ends an early response.
+S3Task<std::string> receive_part(const Call& call, const OpenUpload& upload, std::uint32_t number) {
+  const auto add_headers = [&call](http::Headers& headers, const transfer::UploadedPart& part) {
+    confirm_envelope(call, transfer::decode_envelope(part.attributes));
+    headers.add("ETag", quoted(part.etag));
+    add_checksum(headers, Attributes::decode(part.attributes));
+  };
+  const auto announce = [&](const auto& part) { add_headers(call.early_headers.emplace(), part); };
+  GODWIT_CO_TRY(const transfer::Incoming body, call.payload.incoming());
+  GODWIT_CO_TRY(const auto part, co_await send_part(call, upload, number, body,
+                                                    call.payload.checksum().kind, announce));
+  add_headers(call.headers, part);
+  co_return XmlWriter("UploadPartResult").finish();
 }
 
 S3Task<std::string> copy_part(const Call& call, const OpenUpload& upload, std::uint32_t number) {
@@ -170,12 +186,14 @@ Reply put_part(const Call& call) {
     call.record.operation = "UploadPartCopy";
     co_return co_await reply_when_done(call, copy_part(call, upload, number));
   }
-  GODWIT_CO_TRY(const transfer::Incoming body, call.payload.incoming());
-  GODWIT_CO_TRY(const auto part,
-                co_await send_part(call, upload, number, body, call.payload.checksum().kind));
-  confirm_envelope(call, transfer::decode_envelope(part.attributes));
-  call.headers.add("ETag", quoted(part.etag));
-  add_checksum(call.headers, Attributes::decode(part.attributes));
+  const Silence silence{.with_headers = std::chrono::seconds(2), .longest = Duration::max()};
+  // Few clients look for an error in this body, so a failure leaves an early response incomplete.
+  GODWIT_CO_TRY(const std::string document,
+                co_await with_heartbeats(call, receive_part(call, upload, number), silence));
+  // Ignore a send failure: the client has disconnected, so nobody is left to notify.
+  if (call.exchange.has_responded()) {
+    if (co_await call.exchange.send(as_bytes(document))) std::ignore = co_await call.exchange.end();
+  }
   co_return call.response();
 }
 

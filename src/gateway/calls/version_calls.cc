@@ -263,7 +263,11 @@ void add_version_header(const Call& call, const Receipt& receipt) {
 Reply reply_with_version(const Call& call, const Object& object, S3Task<std::string> work) {
   constexpr Duration kMaxSilence = std::chrono::seconds(25);  // most SDKs wait for 30 s or more
   GODWIT_CO_TRY(const VersioningPolicy policy, co_await local_versioning(object));
-  const Duration silence = policy.state == Versioning::enabled ? kMaxSilence : kUsualSilence;
+  // The AWS SDK for C++ gives up after 3 s, and is better off without the version ID.
+  const bool is_patient =
+      !call.request.headers.find("user-agent").value_or("").contains("aws-sdk-cpp");
+  Silence silence;
+  if (policy.state == Versioning::enabled && is_patient) silence.longest = kMaxSilence;
   co_return co_await reply_when_done(call, std::move(work), silence);
 }
 

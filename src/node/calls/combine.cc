@@ -306,7 +306,9 @@ Task<MoveReport> move_primaries(World& world, MovableShards shards, MoveOptions 
   for (std::uint32_t shard = 0; shard < shards.count; ++shard) {
     const Result<GroupStatus>& status = statuses[shard];
     // A switchover to a shard's own primary cancels the shard's automatic failback.
-    if (!status || status->primary != options.to ||
+    // A shard without a primary shows the store that would take over.
+    const bool is_vacant = status && status->refusal && status->refusal->awaits_failover;
+    if (!status || is_vacant || status->primary != options.to ||
         (status->failback && options.kind == MoveKind::switchover))
       moving.push_back(shard);
   }

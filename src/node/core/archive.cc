@@ -14,6 +14,11 @@
 namespace godwit::node {
 namespace {
 
+Error no_older_versions() {
+  return Error(Code::unsupported, "the group keeps no older versions")
+      .with_hint("set keep_versions = \"30d\"; only versions replaced after that are kept");
+}
+
 using History = std::vector<ObjectVersion>;
 
 /// The maximum number of keys that one call examines, for each key that it may report.
@@ -230,17 +235,17 @@ class LogArchive final : public Archive {
     if (options.is_prefix) {
       GODWIT_CO_TRY(report.next,
                     co_await visit(context, options.key, options.start_after, options.most, plan));
+      GODWIT_CO_TRY(const auto policy,
+                    co_await group_.local_view().versioning(context, options.key));
+      if (kept == Duration() && report.steps.empty() && policy.state == replica::Versioning::off)
+        co_return fail(no_older_versions());
     } else {
       GODWIT_CO_TRY(const History history,
                     co_await group_.local_view().versions_of(context, options.key));
       const bool is_known =
           options.at ? current_at(history, *options.at) != nullptr
                      : std::ranges::count(history, options.version, &ObjectVersion::id) > 0;
-      if (!is_known && kept == Duration()) {
-        co_return fail(Error(Code::unsupported, "the group keeps no older versions")
-                           .with_hint("set keep_versions = \"30d\"; only versions replaced after "
-                                      "that are kept"));
-      }
+      if (!is_known && kept == Duration()) co_return fail(no_older_versions());
       if (!is_known && !options.remove_newer) {
         co_return fail(Error(Code::not_found, fmt::format("'{}' has no such version", options.key))
                            .with(Reason::no_such_version));

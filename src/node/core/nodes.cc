@@ -70,11 +70,12 @@ Result<void> renew_certificate(http::Server& server, const NodeLink& link) {
 }
 
 LogNodes::LogNodes(log::PrimaryGroup& own, log::NodeSet& stores, const GroupConfig& config,
-                   const std::string& shard)
+                   const NodesSetup& setup)
     : world_(own.world()),
       stores_(stores),
       group_(own, stores),
-      calls_(world_, {stores, own, group_, fmt::format("{}/{}/", shard, config.name)},
+      calls_(world_,
+             {stores, own, group_, fmt::format("{}/{}/", setup.path, config.name), setup.tracer},
              config.nodes.token) {}
 
 Result<void> LogNodes::listen(const NodesSetup& setup) {

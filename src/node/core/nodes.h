@@ -15,6 +15,7 @@ struct NodesSetup {
   http::ServerFactory listen;
   http::ServerOptions port;
   std::string path = {};  ///< see Shard::path
+  Tracer* tracer = nullptr;
 };
 
 /// Returns the stores of `config`: the configured primary, and then the targets by priority.
@@ -34,7 +35,7 @@ class LogNodes final : public OtherNodes {
  public:
   /// `own` is built on `stores`, and must outlive this object.
   LogNodes(log::PrimaryGroup& own, log::NodeSet& stores, const GroupConfig& config,
-           const std::string& shard);
+           const NodesSetup& setup);
 
   /// Errors: those of http::listen.
   [[nodiscard]] Result<void> listen(const NodesSetup& setup);

@@ -67,7 +67,8 @@ Task<std::unique_ptr<OpenGroup>> open_group(const Context& context, const GroupC
     if (plan.witness) shared = without_options(plan.witness->spec.to_url());
     setup.nodes.emplace(coordinator, std::move(shared),
                         log::Transports{resources.to_nodes, resources.for_forwarding},
-                        resources.hosting.listen, std::move(port), resources.hosting.shard.path());
+                        resources.hosting.listen, std::move(port), resources.hosting.shard.path(),
+                        resources.opener.tracer());
   }
   co_return co_await open_log_group(context, config, std::move(setup));
 }

@@ -206,7 +206,7 @@ class LogGroup final : public OpenGroup {
                                                            options, failures_, events_));
     if (cluster)
       nodes_.emplace(*group_, dynamic_cast<log::NodeSet&>(group_->stores()), config_,
-                     setup_.nodes->path);
+                     *setup_.nodes);
     targets_ = targets_of(*group_, stores_, config_, setup_.nodes ? &*setup_.nodes : nullptr);
     failover_.emplace(group_->stores(), commands_);
     commands_.start(objects());

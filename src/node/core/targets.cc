@@ -52,6 +52,10 @@ class LogTargets final : public Targets {
     if (nodes_ == nullptr && local_set().keep(target.name)) co_return Result<void>();
     if (!stores_.find(target.name)) {
       GODWIT_CO_TRY(log::ReplicaSet::Setup store, co_await opener_.add(context, target));
+      for (const log::Member* const other : stores_.members()) {
+        if (!other->is_leaving)
+          GODWIT_CO_CHECK(check_apart(store.store.identity(), other->store().identity()));
+      }
       group_.prepare(store.options);
       if (nodes_ == nullptr) co_return co_await local_set().add(context, store);
       GODWIT_CO_CHECK(co_await node_set().add(context, store));
@@ -186,7 +190,7 @@ Task<log::ReplicaSet::Setup> LogStores::add_catalog(const StoreConfig& store,
   std::unique_ptr<kv::Database>& database = databases_[member.catalog_directory];
   if (!database) {
     const auto open_catalog = [&] { return setup_.engine.open(member.catalog_directory, {}); };
-    GODWIT_CO_TRY(database, co_await run_blocking(world_, open_catalog));
+    GODWIT_CO_TRY(database, in_field("data_dir", co_await run_blocking(world_, open_catalog)));
     if (database->is_remote())
       database = kv::with_patience(std::move(database), config_.health_check_timeout);
   }

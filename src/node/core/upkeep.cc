@@ -94,7 +94,11 @@ class LogUpkeep final : public Upkeep {
     for (const log::Member* const member : group_.stores().members()) {
       ObjectLocation& location = locations.emplace_back(
           member->name(), member->options().replica.region, CopyState::missing);
+      if (member->replica() == nullptr) location.state = CopyState::unknown;
       if (!current || member->replica() == nullptr) continue;
+      GODWIT_CO_TRY(const log::OptionalRow own,
+                    co_await member->replica()->catalog().find(context, row));
+      if (own && own->body().id() != current->body().id()) location.state = CopyState::outdated;
       GODWIT_CO_TRY(const auto body,
                     co_await member->replica()->catalog().locate(context, current->body().id()));
       if (body && log::has_place(*body)) location.state = CopyState::current;
@@ -105,8 +109,9 @@ class LogUpkeep final : public Upkeep {
           log::from_message(current ? current->changed_at() : log::format::Position());
       const bool has_copy = current && store->state().complete >= change &&
                             !log::has_name(store->report().refused_keys, key);
-      locations.push_back({store->name(), store->options().replica.region,
-                           has_copy ? CopyState::current : CopyState::missing});
+      CopyState state = has_copy ? CopyState::current : CopyState::missing;
+      if (store->fault() != nullptr) state = CopyState::unknown;
+      locations.push_back({store->name(), store->options().replica.region, state});
     }
     std::ranges::sort(locations, {}, &ObjectLocation::store);
     co_return locations;
@@ -140,7 +145,11 @@ class LogUpkeep final : public Upkeep {
     GODWIT_CO_CHECK(co_await await_returned_stores(context, stores_));
     GODWIT_CO_TRY(log::Member* const target, open_target(name));
     if (target->is_paused()) co_return fail(Code::precondition_failed, "the target is paused");
-    GODWIT_CO_CHECK(co_await stores_.catch_up(context, *target));
+    const Result<void> caught_up = co_await stores_.catch_up(context, *target);
+    if (!stores_.find(name) || (!caught_up && target->is_leaving))
+      co_return fail(Code::not_found, fmt::format("'{}' has left the group", name));
+    if (target->is_paused()) co_return fail(Code::precondition_failed, "the target is paused");
+    GODWIT_CO_CHECK(caught_up);
     std::uint64_t copied = 0;
     if (options.copy_back) {
       GODWIT_CO_TRY(copied, co_await copy_back(context, group_, *target, options));
@@ -163,14 +172,23 @@ class LogUpkeep final : public Upkeep {
                     has_nodes ? stores_.find(name) : stores_.find_target(name));
       targets = {store};
     }
+    std::map<std::string, std::uint64_t> before;
+    for (const log::Member* const target : targets)
+      before[target->name()] = target->report().replicated;
     const ScanReport scanned = co_await scan(context);
     if (scanned.written > 0) co_await stores_.drain(context);
     SyncAllReport all;
+    const ProgressSink overall = [&](WorkProgress own) {
+      own.done += all.total;
+      if (own.total) *own.total += all.total;
+      if (progress) progress(own);
+    };
     for (const log::Member* const target : targets) {
       TargetSync& own = all.targets.emplace_back(target->name());
       own.error = scanned.error;
       const bool is_primary = stores_.has_primary() && target == &stores_.local();
-      if (!scanned.error && !is_primary) co_await sync_target(context, own, progress);
+      if (!scanned.error && !is_primary)
+        co_await sync_target(context, *target, before[own.target], own, overall);
       all.total += own.total;
       all.replicated += own.replicated;
       all.skipped += own.skipped;
@@ -213,11 +231,22 @@ class LogUpkeep final : public Upkeep {
         if (status.completed_at && target.error) co_return fail(*target.error);
       }
       if (status.completed_at) co_return status;
-      GODWIT_CO_CHECK(co_await context.sleep(pause));
+      if (Result<void> slept = co_await context.sleep(pause); !slept)
+        co_return fail(explain_delay(std::move(slept).error()));
     }
   }
 
  private:
+  /// Names the fault of a target as the cause of a timeout.
+  Error explain_delay(Error error) const {
+    for (const log::Peer* const store : stores_.peers()) {
+      if (error.code() != Code::timed_out || store->fault() == nullptr) continue;
+      return {Code::timed_out, fmt::format("the replication has not finished: {}: {}",
+                                           store->name(), store->fault()->to_string())};
+    }
+    return error;
+  }
+
   /// Returns ReplicaSet::local, and the other stores at which another program's write counts.
   std::vector<log::Member*> watched_stores() {
     std::vector<log::Member*> stores = stores_.members();
@@ -235,7 +264,9 @@ class LogUpkeep final : public Upkeep {
     return fail(Code::unavailable, fmt::format("store '{}' is not open", name));
   }
 
-  asio::awaitable<void> sync_target(const Context& context, TargetSync& result,
+  /// `before` is StoreReport::replicated at the beginning of the sync.
+  asio::awaitable<void> sync_target(const Context& context, const log::Member& target,
+                                    std::uint64_t before, TargetSync& result,
                                     const ProgressSink& progress) {
     const MonoTime begun = context.world().mono_now();
     const auto tasks = [&] {
@@ -243,7 +274,7 @@ class LogUpkeep final : public Upkeep {
       const auto own = std::ranges::find(targets, result.target, &TargetStatus::name);
       return own == targets.end() ? 0 : own->tasks;
     };
-    const std::uint64_t backlog = tasks();
+    const std::uint64_t backlog = target.report().replicated - before + tasks();
     group_.events().emit({.type = EventType::sync_started, .target = result.target});
     const RepairOptions options{.level = VerifyLevel::listing, .progress = progress};
     const FindingSink no_sink;
@@ -253,7 +284,8 @@ class LogUpkeep final : public Upkeep {
     if (report) {
       const std::uint64_t total = report->found.total;
       result.failed = report->failed;
-      result.replicated = std::min(report->repaired + backlog, total - result.failed);
+      const std::uint64_t copied = std::max(backlog, target.report().replicated - before);
+      result.replicated = std::min(report->repaired + copied, total - result.failed);
       result.skipped = total - result.failed - result.replicated;
     }
     result.total = result.replicated + result.skipped + result.failed + result.pending;

@@ -15,16 +15,6 @@ Error vetoed() {
           "the primary was stopped, and the targets may lack acknowledged writes"};
 }
 
-/// Returns true if a write of a weaker mode has committed without its body. An earlier process may
-/// have accepted that write, and then only the targets' reports show it.
-bool may_lack_bodies(Leader& leader) {
-  const std::uint64_t own = leader.primary().report().missing_bodies();
-  return leader.roster().progress().last_weak > 0 ||
-         std::ranges::any_of(leader.feeds(), [own](const Feed& feed) {
-           return !feed.is_filling() && feed.target().report().missing_bodies() > own;
-         });
-}
-
 }  // namespace
 
 Task<void> NodeSet::Moves::act() {
@@ -82,8 +72,10 @@ bool NodeSet::Moves::is_cut_off() {
            has_name(other.contact().heartbeat.unreachable, from_.primary);
   });
   const MonoTime now = set_.world_.mono_now();
-  if (callers < 2 || 2 * callers <= seats) set_.last_called_ = now;
-  return now - std::max(set_.last_called_, set_.roles_.since()) > 2 * set_.lease_.patience();
+  const bool is_majority = callers >= 2 && 2 * callers > seats;
+  set_.cut_off_since_ = is_majority ? std::min(set_.cut_off_since_, now) : kNoDeadline;
+  return is_majority &&
+         now - std::max(set_.cut_off_since_, set_.roles_.since()) > set_.lease_.patience();
 }
 
 /// Makes `local` the primary, or else a working store, and closes the stores that have left.
@@ -538,6 +530,23 @@ asio::awaitable<std::vector<Candidate>> NodeSet::Moves::find_holders() {
   co_return stores;
 }
 
+/// Returns true if a write of a weaker mode has committed without its body. An earlier process may
+/// have accepted that write, and then only the stores' counts of missing bodies show it.
+asio::awaitable<bool> NodeSet::Moves::may_lack_bodies() {
+  const std::shared_ptr<Leader> leader = set_.leader_;
+  if (!leader) co_return false;
+  bool lacks = leader->roster().progress().last_weak > 0;
+  if (lacks) co_return true;
+  const Result<LogState> own = co_await leader->primary().describe(context());
+  const auto describe = [&](const Context& limited, Peer& store) -> Task<LogState> {
+    GODWIT_CO_TRY(LogState log, co_await store.describe(limited));
+    lacks |= own && !log.is_filling && log.missing_bodies > own->missing_bodies;
+    co_return log;
+  };
+  std::ignore = co_await ask_all(describe);
+  co_return lacks;
+}
+
 asio::awaitable<void> NodeSet::Moves::record_veto(bool is_set) {
   if (set_.state().epoch != from_.epoch) co_return;
   set_.roles_.set_veto(is_set);
@@ -556,8 +565,9 @@ asio::awaitable<void> NodeSet::Moves::set_veto() {
   if (set_.state().veto.is_set || !set_.leader_ || !set_.front().is_available() ||
       !set_.policy().fails_over || !set_.roles_.is_shared())
     co_return;
-  if (set_.policy().mode == Mode::async || may_lack_bodies(*set_.leader_))
-    co_await record_veto(/*is_set=*/true);
+  bool is_needed = set_.policy().mode == Mode::async;
+  if (!is_needed) is_needed = co_await may_lack_bodies();
+  if (is_needed && !set_.state().veto.is_set) co_await record_veto(/*is_set=*/true);
 }
 
 asio::awaitable<void> NodeSet::Moves::lift_veto() {
@@ -578,7 +588,8 @@ asio::awaitable<void> NodeSet::Moves::hand_over() {
   co_await set_veto();
   // A switchover waits for all entries, but not for the bodies of writes in a weaker mode.
   const bool awaits_bodies =
-      set_.policy().mode != Mode::async && (set_.state().veto.is_set || may_lack_bodies(*leader));
+      set_.policy().mode != Mode::async &&
+      (set_.state().veto.is_set || leader->roster().progress().last_weak > 0);
   MoveOptions options{.is_temporary = true};
   const Context patient = context().with_timeout(options.patience);
   while (true) {

@@ -48,6 +48,7 @@ class NodeSet::Moves {
   [[nodiscard]] Task<void> begin(const Succession& plan);
 
   [[nodiscard]] asio::awaitable<std::vector<Candidate>> find_holders();
+  [[nodiscard]] asio::awaitable<bool> may_lack_bodies();
   [[nodiscard]] asio::awaitable<void> record_veto(bool is_set);
 
   [[nodiscard]] Result<void> check_automatic_failover() const;

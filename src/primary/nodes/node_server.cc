@@ -228,6 +228,15 @@ class NodeServer::Call {
     return call.timeout > Duration() ? context_.with_timeout(call.timeout) : context_;
   }
 
+  /// Continues the trace of the client's request. `operation` and `key` must outlive the result.
+  [[nodiscard]] TracedRequest trace(std::string_view operation, std::string_view key) {
+    const http::Headers& headers = exchange_.head().headers;
+    const RequestOrigin origin{headers.find(kRequestIdHeader).value_or(""),
+                               headers.find(kTraceparentHeader).value_or(""),
+                               RequestOrigin::Sender::node};
+    return {server_.parts_.tracer, context_, origin, {operation, key}};
+  }
+
   /// Runs `work` in the caller's epoch. A result of a former primary counts only for a write.
   template <class Arguments, class T>
   Task<void> in_epoch(const Forwarded<Arguments>& call, T& value, auto work) {
@@ -270,27 +279,34 @@ class NodeServer::Call {
       co_return co_await group->apply(permitted, write.key, operation_of(write, *bytes),
                                       write.options);
     };
-    if (!is_streamed) co_return co_await in_epoch(call, receipt, apply);
+    TracedRequest traced = trace(write.put ? "forwarded put" : "forwarded change", write.key);
+    context_ = traced.context();
+    if (!is_streamed) co_return traced.check(co_await in_epoch(call, receipt, apply));
     if (call.epoch != stores_.roles().state().epoch) co_return fail(primary_has_moved());
     const Context limited = limit(call);
-    GODWIT_CO_TRY(receipt, co_await apply(limited));
+    GODWIT_CO_TRY(receipt, traced.check(co_await apply(limited)));
     co_return Result<void>();
   }
 
   Task<void> get(Forwarded<ReadCall>& call, Head& head) {
     const auto& [key, options] = call.arguments;
     group::ReadResult read;
+    TracedRequest traced = trace("forwarded get", key);
+    context_ = traced.context();
     // The download outlasts the epoch and the timeout.
     const auto open = [&](const Context& /*context*/) { return own_.get(context_, key, options); };
-    GODWIT_CO_CHECK(co_await in_epoch(call, read, open));
+    GODWIT_CO_CHECK(traced.check(co_await in_epoch(call, read, open)));
     head = {read.object.info, std::move(read.version), std::move(read.from)};
     co_return co_await download_.prepare(std::move(read.object), options.range);
   }
 
   Task<void> head(Forwarded<ReadCall>& call, Head& head) {
-    co_return co_await in_epoch(call, head, [&](const Context& context) {
+    TracedRequest traced = trace("forwarded head", call.arguments.key);
+    context_ = traced.context();
+    const auto read = [&](const Context& context) {
       return own_.head(context, call.arguments.key, call.arguments.options);
-    });
+    };
+    co_return traced.check(co_await in_epoch(call, head, read));
   }
 
   Task<void> list(Forwarded<ListCall>& call, ListPage& page) {
@@ -359,7 +375,7 @@ class NodeServer::Call {
   PrimaryGroup& own_;
   http::Exchange& exchange_;
   RequestBody body_;
-  const Context context_;
+  Context context_;
   std::string arguments_;
   Sender sender_;
   RemoteNode* caller_ = nullptr;

@@ -18,6 +18,7 @@ class NodeServer {
     PrimaryGroup& own;
     NodeGroup& group;
     std::string path;  ///< precedes "STORE/CALL"
+    Tracer* tracer = nullptr;
   };
 
   NodeServer(World& world, Parts parts, std::string token)

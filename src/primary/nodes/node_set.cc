@@ -256,7 +256,9 @@ Heartbeat NodeSet::heartbeat(const std::string& store) {
   own.report.reads_locally =
       !has_primary() && &member == local_ && (reads_.is_leased() || reads_.is_recent());
   for (const RemoteNode& other : others_) {
-    if (other.contact().failure) own.unreachable.push_back(other.name());
+    // A node without the coordinator cannot take over, so its complaint must move no primary.
+    if (other.contact().failure && !lease_.coordinator_error())
+      own.unreachable.push_back(other.name());
   }
   if (const Error* const fault = member.fault()) own.fault = *fault;
   if (!has_primary() || &member != &front()) return own;
@@ -306,7 +308,12 @@ asio::awaitable<void> NodeSet::record_incidents(Context context) {
     const IncidentWatch::Facts facts{
         .is_leading = leader_ && has_primary() && lease_.check_serving(),
         .primary_restarts = primary != nullptr ? primary->contact().restarts : 0};
-    roles_.learn_incidents(observe_incidents(state().incidents, facts));
+    const IncidentLog before = state().incidents;
+    roles_.learn_incidents(observe_incidents(before, facts));
+    // A witness is polled rarely, and a restart of all nodes would forget the news until then.
+    if (!facts.is_leading || state().incidents == before || lease_.coordinator_error()) continue;
+    const Context brief = context.with_timeout(1s);
+    std::ignore = co_await roles_.sync(brief);  // The lease repeats and reports a failure.
   }
 }
 

@@ -117,8 +117,8 @@ class NodeSet final : public ReplicaSet, public ThisNode {
   const Leader* handed_over_ = nullptr;  ///< has ended without leaving a write behind
   MonoTime served_;                      ///< when the primary was last known to serve
   MonoTime next_offer_{};
-  MonoTime last_called_{};    ///< when most nodes could last call this one
-  bool is_draining_ = false;  ///< see `begin_stop`
+  MonoTime cut_off_since_ = kNoDeadline;  ///< see Moves::is_cut_off
+  bool is_draining_ = false;              ///< see `begin_stop`
   bool is_stopping_ = false;
   bool has_stopped_ = false;
 };

@@ -35,7 +35,11 @@ Error explain(const Peer& node, const Context& context, Error error) {
 }  // namespace
 
 std::optional<Error> find_mismatch(const SharedSettings& own, const SharedSettings& other) {
-  for (const auto& [key, value] : own) {
+  // Other settings follow from the topology, so that one explains the most.
+  std::vector<std::pair<std::string, std::string>> settings(own.begin(), own.end());
+  std::ranges::stable_partition(settings,
+                                [](const auto& each) { return each.first == "topology"; });
+  for (const auto& [key, value] : settings) {
     const auto theirs = other.find(key);
     if (theirs == other.end() || theirs->second == value) continue;
     return Error(Code::invalid_argument,

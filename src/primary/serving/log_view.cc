@@ -11,7 +11,7 @@ Task<std::vector<group::SystemRecord>> LogView::records(const Context& context,
   if (!replica::kind_of(prefix).has_value_in_catalog)
     co_return fail(Code::invalid_argument, "the prefix does not select system records");
   if (!stores_.has_primary()) GODWIT_CO_CHECK(check_complete());
-  if (stores_.has_primary()) GODWIT_CO_CHECK(check_confirmed(stores_, prefix));
+  GODWIT_CO_CHECK(check_confirmed(stores_, prefix));
   const RowKey first{format::RECORD, ""};
   GODWIT_CO_TRY(const auto rows,
                 co_await stores_.replica().catalog().scan(context, prefix, first, SIZE_MAX));

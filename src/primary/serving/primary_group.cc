@@ -69,6 +69,19 @@ Task<void> await_install(const Context& context, ReplicaSet& stores, Leader& lea
   co_return co_await await_install(context, stores, *next, key, next->last_visible().index, mode);
 }
 
+/// Waits until the working read replicas have the entry `index`. They have no vote, so a failure
+/// shows only in the receipt.
+asio::awaitable<void> await_read_replicas(const Context& context, Leader& leader,
+                                          std::uint64_t index) {
+  std::vector<const Peer*> replicas;
+  for (const Feed& feed : leader.feeds()) {
+    if (feed.target().options().is_read_replica && feed.is_in_sync() && !feed.is_filling())
+      replicas.push_back(&feed.target());
+  }
+  for (const Peer* const replica : replicas)
+    std::ignore = co_await leader.wait_for(context, *replica, 0, index);
+}
+
 /// Returns which targets have the entry `index`, with its bodies.
 std::vector<TargetAck> acks_of(Leader& leader, const Result<std::uint64_t>& index) {
   std::vector<TargetAck> acks;
@@ -392,6 +405,8 @@ Task<Receipt> PrimaryGroup::write(const Context& context, Leader& leader, const 
   if (Result<void> confirmed = co_await stores_->confirm(context, leader); !confirmed)
     co_return fail(std::move(confirmed).error().with(Outcome::unknown));
   receipt.version.region = leader.primary().options().replica.region;
+  if (index && mode == Mode::sync && options_.waits_for_installs)
+    co_await await_read_replicas(context, leader, *index);
   receipt.targets = acks_of(leader, index);
   if (options.receipt != nullptr) *options.receipt = receipt;
   GODWIT_CO_CHECK(index);

@@ -32,6 +32,7 @@ TargetStatus status_of_target(const Peer& store, const StoreReport& report) {
       .round_trip = store.latency(),
       .workers = store.options().workers,
       .reads_suspended = !store.serves_reads()};
+  status.counts.put_back = report.put_back;
   if (store.state().is_filling) {
     status.state = State::syncing;
     status.standing = Standing::joining;
@@ -54,6 +55,11 @@ TargetStatus status_of_target(const Peer& store, const StoreReport& report) {
   if (store.is_paused()) status.state = State::paused;
   if (const Error* const fault = store.fault()) {
     status.last_error = fault->to_string();
+    // The store belongs to another group or process, so no retry can help.
+    if (fault->code() == Code::precondition_failed && !store.is_remote() && !store.is_paused()) {
+      status.state = State::failed;
+      status.why_failed = status.last_error;
+    }
     // The store responds, and `is_full` has the better remedy.
     if (fault->code() == Code::no_space && status.is_full) status.health = Health::healthy;
   }
@@ -98,7 +104,9 @@ GroupStatus status_of(World& world, ReplicaSet& stores) {
     const StoreReport report = store->report();
     add_report(*store, report, status);
     if (store != &primary) {
-      status.targets.push_back(status_of_target(*store, report));
+      TargetStatus& target = status.targets.emplace_back(status_of_target(*store, report));
+      if (const Result<Member*> member = stores.find(store->name()))
+        target.counts.replication_time = (*member)->arrivals().times();
       continue;
     }
     status.primary_health = report.health;

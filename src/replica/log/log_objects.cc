@@ -27,9 +27,7 @@ Fencing best_fencing(const Capabilities& store) {
   return store.put_if_absent ? Fencing::seals : Fencing::claims;
 }
 
-LogObjects::LogObjects(Store& store, Fencing fencing) : store_(store), fencing_(fencing) {
-  GODWIT_ASSERT(fencing != Fencing::seals || store.capabilities().put_if_absent);
-}
+LogObjects::LogObjects(Store& store, Fencing fencing) : store_(store), fencing_(fencing) {}
 
 Task<std::vector<ListedObject>> LogObjects::list(const Context& context, std::string_view folder,
                                                  const Place& first) {

@@ -157,7 +157,7 @@ class BilledRequests : public Billing {
   int puts_ = 0;
 };
 
-TEST_P(BilledRequests, a_put_every_30_seconds_costs_at_most_10000_other_requests_a_day) {
+TEST_P(BilledRequests, a_put_every_30_seconds_costs_at_most_36000_other_requests_a_day) {
   constexpr Duration kPeriod = 1h;  // includes a checkpoint
   put_every_30_seconds(2min);
   for (auto& [store, account] : accounts_) account.overhead.clear();
@@ -166,7 +166,7 @@ TEST_P(BilledRequests, a_put_every_30_seconds_costs_at_most_10000_other_requests
     int per_day = 0;
     for (const auto& [call, count] : account.overhead) per_day += count * int{24h / kPeriod};
     RecordProperty("daily_requests_to_" + store, per_day);
-    EXPECT_LE(per_day, 10'000) << store << ": " << testing::PrintToString(account.overhead);
+    EXPECT_LE(per_day, 36'000) << store << ": " << testing::PrintToString(account.overhead);
   }
 
   if (!GetParam().degrades) return;

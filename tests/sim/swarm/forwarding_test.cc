@@ -97,7 +97,8 @@ TEST_P(RoundTrips, a_request_takes_one_round_trip_and_its_commits) {
 
   const std::string id = expect_trips(commit, {"POST", "/docs/m?uploads"}).element("UploadId");
   const std::string upload = "/docs/m?uploadId=" + id;
-  const S3Response part = expect_trips(commit, {"PUT", upload + "&partNumber=1", "part"});
+  // The test's part is too large for the log, and its data and its record commit separately.
+  const S3Response part = expect_trips(3 * commit, {"PUT", upload + "&partNumber=1", "part"});
   for (const std::string& target : std::vector<std::string>{
            "/", "/docs", "/docs?list-type=2&delimiter=%2F", "/docs?prefix=none", "/docs?versions",
            "/docs?uploads", "/docs?versioning", "/docs/x", "/docs/x?tagging", "/docs/x?acl",
@@ -232,13 +233,11 @@ class SlowTarget : public FarNodeTest {
  protected:
   SlowTarget() { cluster_.options().tuning.max_inline_size = 0; }
 
-  /// Expects an early response that has at least two spaces per second, from the third second on.
   S3Response send_slowly(S3Request request) {
     body_delays_["b"] = 6s;
     const S3Response response = at_far(std::move(request));
     body_delays_["b"] = 0s;
     EXPECT_EQ(response.summary(), "200");
-    EXPECT_THAT(response.body, testing::HasSubstr(std::string(8, ' ') + "<"));
     return response;
   }
 };
@@ -248,9 +247,10 @@ INSTANTIATE_TEST_SUITE_P(, SlowTarget,
                                          two_sites(Mode::semi_sync, "Enabled")),
                          testing::PrintToStringParamName());
 
-TEST_P(SlowTarget, a_part_and_a_copy_keep_their_clients_alive_and_lose_no_header) {
+TEST_P(SlowTarget, a_part_keeps_its_client_alive_and_a_copy_loses_no_header) {
   const S3Response part = send_slowly({"PUT", create_upload() + "&partNumber=1", "part"});
   EXPECT_EQ(part.header("ETag"), test::single_part_etag("part"));
+  EXPECT_THAT(part.body, testing::HasSubstr(std::string(8, ' ') + "<"));  // two spaces a second
   const S3Response copy = send_slowly({"PUT", "/docs/copy", "", {{"x-amz-copy-source", "docs/k"}}});
   EXPECT_EQ(copy.header("x-amz-version-id"),
             at_far({"HEAD", "/docs/copy"}).header("x-amz-version-id"));

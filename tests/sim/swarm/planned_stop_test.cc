@@ -188,7 +188,7 @@ TEST_P(PlannedStopWithCommits, keeps_a_weaker_write_that_arrives_during_a_drain_
   expect_no_failover();
   EXPECT_TRUE(installs("b", "docs/new", "acknowledged", 2min));
 
-  EXPECT_TRUE(until([this] { return !state().veto.is_set; }));
+  EXPECT_TRUE(until([this] { return !node("b").state()->veto.is_set; }));
   run(cluster_.kill(node("a"), Crash::process));
   expect_failover();
 }

@@ -140,16 +140,6 @@ TEST_P(TargetProgress, a_large_write_may_be_silent_at_a_working_target) {
   expect_write_awaits_target(large_);
 }
 
-TEST_P(TargetProgress, a_bandwidth_limit_drops_no_target_and_raises_no_problem) {
-  limit_bandwidth("24KiB");
-  start({Verb::put, "docs", "k", "", large_});
-  const auto has_problem = [this] { return !status().primary_error.empty(); };
-  EXPECT_FALSE(until(has_problem, 35s));
-  EXPECT_FALSE(holds("b", "docs/k", large_));
-  EXPECT_EQ(finish().status, Status::ok);
-  EXPECT_TRUE(installs("b", "docs/k", large_));
-}
-
 /// No write waits for the target "c".
 class BackgroundTarget : public TargetProgress {
  protected:

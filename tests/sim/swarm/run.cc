@@ -141,6 +141,10 @@ bool has_doubts(const Cluster::Node& node) {
   return node.is_up && node.replicas().status().in_doubt > 0;
 }
 
+bool pauses_writes(const Cluster::Node& node) {
+  return node.is_up && node.replicas().status().writes_paused_until;
+}
+
 bool has_undelivered_events(const Cluster::Node* node) {
   return node->gateway->metrics().events[Subscriber::kWebhook].waiting > 0;
 }
@@ -502,6 +506,9 @@ class Run {
   /// Returns true if an injected fault that has not healed explains the failure of a final request.
   [[nodiscard]] bool is_explained(const Operation& failed) {
     const Request& request = failed.request;
+    // A switchover to a node with a slow clock repeats the pause after a loss, as the status shows.
+    if (failed.is_final && failed.got("AccessDenied") && plan_.has(Ingredient::clock_skew))
+      return std::ranges::any_of(cluster_.nodes(), pauses_writes);
     if (!request.key.starts_with(kRefusedPrefix) || request.verb == Verb::list_versions ||
         !failed.got("ServiceUnavailable"))
       return false;
