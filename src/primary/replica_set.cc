@@ -404,10 +404,15 @@ asio::awaitable<void> ReplicaSet::drain(const Context& context) {
   for (Peer* const store : peers()) {
     // A store that throttles fails its health checks, but has only asked for a later attempt.
     const Context patient = context.with_timeout(store->options().sync_timeout);
-    while (!co_await catch_up(context, *store)) {
+    const Position before = replica().journal().received().end();
+    Result<void> caught_up;
+    while (!(caught_up = co_await catch_up(context, *store))) {
       if (store->fault() == nullptr || store->fault()->code() != Code::throttled) break;
       if (!co_await patient.sleep(100ms)) break;
     }
+    // The first copy of another program's file adds an entry with the file's checksums.
+    if (caught_up && !store->is_remote() && replica().journal().received().end() != before)
+      std::ignore = co_await catch_up(context, *store);
   }
 }
 
