@@ -4,10 +4,15 @@ import threading
 
 import pytest
 
-from support.daemon import CONNECTION_ERRORS, GROUP
+from support.daemon import GROUP
 from support.fake_s3 import (CREDENTIALS, FakeS3, drop_response, fail_after_executing, hold_until,
                              refuse)
 from support.wait import DEFAULT_TIMEOUT, eventually
+
+
+def wait_for_plain_object(s3, body):
+    objects = s3.memory.buckets["bucket"].objects
+    eventually(lambda: objects["k"].body == body, ignoring=(KeyError,))
 
 
 @pytest.fixture
@@ -17,6 +22,7 @@ def s3(daemon):
         # A write that waited for the end of the window would time out.
         daemon.configure(stores={"a": store.url()}, group='late_write_window = "1h"\n')
         daemon.start(env=CREDENTIALS).put("k", b"first")
+        wait_for_plain_object(store, b"first")  # No fault must hit this install.
         yield store
 
 
@@ -50,8 +56,7 @@ def test_one_failed_store_request_fails_no_client_request(daemon, s3, fault):
     with once(s3, is_put, fault):
         daemon.put("k", b"second")
     assert read(daemon) == b"second"
-    objects = s3.memory.buckets["bucket"].objects
-    eventually(lambda: objects["k"].body == b"second", ignoring=(KeyError,))  # Otherwise no delete is due.
+    wait_for_plain_object(s3, b"second")  # Otherwise no delete is due.
     with once(s3, is_delete, fault):
         assert daemon.request("DELETE", f"{GROUP}/objects/k")[0] == 200
     assert read(daemon) == 404
@@ -72,18 +77,13 @@ def test_a_put_that_outlives_a_killed_daemon_neither_blocks_nor_replaces_the_nex
         received.set()
         return hold_until(released, then=execute_and_signal)(execute)
 
-    def put_until_killed():
-        with pytest.raises(CONNECTION_ERRORS):
-            daemon.put("k", b"late")
-
-    client = threading.Thread(target=put_until_killed)
     try:
         with once(s3, is_put, hold):
-            client.start()
+            daemon.put("k", b"late")  # The held request is the install, which follows the response.
             assert received.wait(DEFAULT_TIMEOUT)
         daemon.kill()
-        client.join()
         daemon.start(env=CREDENTIALS).put("k", b"acknowledged")
+        wait_for_plain_object(s3, b"acknowledged")
         daemon.kill()
     finally:
         released.set()

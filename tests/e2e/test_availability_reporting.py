@@ -57,6 +57,7 @@ def with_buckets(daemon):
     with FakeS3() as a, FakeS3() as b:
         daemon.configure(stores={"a": a.url(), "b": b.url()}, failover=True)
         daemon.start(env=CREDENTIALS).put("k")
+        eventually(lambda: "k" in a.memory.buckets["bucket"].objects)
         daemon.wait_settled()
         yield a, b
 

@@ -12,6 +12,7 @@ from botocore.exceptions import ClientError
 
 from support.daemon import GROUP, break_store
 from support.gateway import KEY, client_of, etag_of, raises_s3_error
+from support.plain_files import installed
 from support.ports import reserve_port
 from support.regions import REGIONS, Regions
 from support.wait import eventually
@@ -244,6 +245,7 @@ def test_object_commands_work_on_a_group(gateway, cli):
     assert [entry["key"] for entry in cli("ls g:bucket")] == ["docs/", "top"]
     assert [entry["key"] for entry in cli("ls -r g:bucket")] == ["docs/a b.txt", "top"]
     assert cli("ls --summarize g:bucket") == [{"objects": 2, "bytes": 6}]
+    installed(gateway.home / "dir/bucket/docs/a b.txt")
     assert cli("ls --summarize g:bucket/docs") == cli("ls --summarize dir/bucket/docs") == [{"objects": 1, "bytes": 5}]
     assert cli("ls --metadata g:bucket/top")[0]["size"] == 1
     link = urllib.parse.urlsplit(gateway.daemon.godwit("bucket", "link", "g:bucket/docs/a b.txt").stdout)

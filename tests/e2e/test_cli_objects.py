@@ -61,6 +61,7 @@ def test_a_store_error_names_the_store_the_key_and_the_request(daemon, godwit, t
     daemon.put("k?mode=sync")
     daemon.wait_settled()
     primary = daemon.status()["primary"]
+    installed(tmp_path / primary / "k")
     for store in "abc":
         break_store(tmp_path / store)
     failed = godwit("cp", "g:k", ".", "--json", expect=4)
@@ -125,7 +126,7 @@ def test_review_lists_and_resolves_conflicts_and_dead_letters(daemon, tmp_path):
     shutil.rmtree(tmp_path / "b/dead")
     assert cli("review", "retry", "--all").stdout == "delivered  dead_letter/b/dead\n"
     daemon.wait_settled()
-    assert (tmp_path / "a/both").read_text() == "theirs"
+    installed(tmp_path / "a/both", b"theirs")
     assert (tmp_path / "b/dead").read_text() == "ours"
     cli("review", "drop", "--all", "--yes")
     assert "All is well." in cli("status").stdout
@@ -147,7 +148,7 @@ def test_review_restores_and_drops_the_losers_of_conflicts(daemon, tmp_path):
     first = losers()[0]["id"]
     cli("review", "restore", first)
     daemon.wait_settled()
-    assert [(tmp_path / store / "one").read_text() for store in "abc"] == ["theirs"] * 3
+    eventually(lambda: [(tmp_path / store / "one").read_text() for store in "abc"] == ["theirs"] * 3)
     cli("review", "restore", first, expect=4)
     assert [item["size"] for item in losers()] == [4, 6], "the replaced version is kept"
     cli("review", "drop", "two", expect=2)
@@ -205,6 +206,9 @@ def test_restore_brings_back_a_prefix_in_every_store(daemon, godwit, tmp_path):
     assert totals.items() >= {"dry_run": False, "restored": 129, "removed": 1, "failed": 0}.items()
     assert "\x1b[Krestored " in done.stderr
     daemon.wait_settled()
+    for key in keys:
+        installed(tmp_path / "a" / key, key.encode())
+    eventually(lambda: not (tmp_path / "a/reports/ransom").exists())
     for store in "abc":
         assert [(tmp_path / store / key).read_text() for key in keys] == keys
         assert not (tmp_path / store / "reports/ransom").exists()

@@ -91,7 +91,8 @@ def test_drill_proves_each_store_or_names_the_one_that_fails(daemon, tmp_path):
     proven = cli("doctor", "--drill").stdout
     assert "Drill of g: proven" in proven
     assert proven.count(" proven\n") == 3
-    assert list(tmp_path.glob("[abc]/godwit-drill/*")) == []
+    daemon.wait_settled()
+    eventually(lambda: list(tmp_path.glob("[abc]/godwit-drill/*")) == [], ignoring=(FileNotFoundError,))
     cli("targets", "pause", "b")
     paused = cli("doctor", "--drill", "g", "--within", "100s", expect=3).stdout
     assert "b: paused by an operator" in paused

@@ -18,6 +18,7 @@ from support import etcd
 from support.commands import unwrapped
 from support.daemon import NO_SPURIOUS_FAILOVER, block_key
 from support.gateway import KEY_SECTION
+from support.plain_files import installed
 from support.wait import DEFAULT_TIMEOUT, eventually
 
 REGIONS = ("sgp1", "nyc3", "fra1")
@@ -248,7 +249,8 @@ def test_a_region_is_added_and_removed_without_a_failed_request(cluster, kind):
         keys = progress()
     cluster.wait_for(REGIONS)
     for name in REGIONS:
-        assert all((cluster.home / name / "objects/docs" / key).read_text() == key for key in keys)
+        for key in keys:
+            installed(cluster.home / name / "objects/docs" / key, key.encode())
     assert cluster["fra1"].stop() == 0
 
 

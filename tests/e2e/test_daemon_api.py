@@ -44,8 +44,8 @@ def test_errors_have_the_right_status_and_a_common_format(daemon, tmp_path):
             ("PATCH", GROUP, None, 405, "invalid_argument")]:
         assert_error(daemon.request(method, path, body), status, code)
     daemon.put("../outside")
-    assert not (daemon.home / "outside").exists()
     assert daemon.stop() == 0
+    assert not (daemon.home / "outside").exists()
     assert "Bearer" not in daemon.log()
 
 

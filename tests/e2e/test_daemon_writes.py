@@ -41,9 +41,10 @@ def test_sigkill_under_load_loses_no_acknowledged_write(daemon, tmp_path):
         load.update_allowed(allowed)
     daemon.start().wait_settled()
     for key, bodies in allowed.items():
-        a, b, c = ((tmp_path / store / key).read_bytes() for store in "abc")
-        assert a in bodies, key
-        assert a == b == c, key
+        b, c = ((tmp_path / store / key).read_bytes() for store in "bc")
+        assert b in bodies, key
+        assert b == c, key
+        assert_stored(tmp_path / "a" / key, [b])
     for target in "bc":
         status, body = daemon.request("POST", f"{GROUP}/jobs",
                                       {"kind": "verify", "target": target, "level": "content"})

@@ -80,6 +80,7 @@ def test_a_part_of_an_older_version_is_verified(disks, coding):
 
 def test_two_copies_with_different_damaged_blocks_repair_each_other(disks):
     disks.start().put("k", BODY)
+    disks.daemon.wait_settled()
     flip_a_bit(disks.home / "dir/k")
     flip_a_bit(disks.home / "dir2/k", 0)
     assert disks.get("k") == BODY
@@ -88,6 +89,7 @@ def test_two_copies_with_different_damaged_blocks_repair_each_other(disks):
 
 def test_a_block_without_a_good_copy_fails_only_its_own_reads(disks):
     disks.start().put("k", BODY)
+    disks.daemon.wait_settled()
     for store in disks.stores:
         flip_a_bit(disks.home / store / "k")
     with pytest.raises(botocore.exceptions.ClientError, match="InternalError"):
@@ -114,6 +116,7 @@ def test_a_new_store_never_receives_a_damaged_copy(disks, catalog):
 def test_the_stores_alone_can_verify_a_range(disks):
     upload_in_odd_parts(disks.start())
     disks.put("streamed", BODY)
+    installed(disks.home / "dir/k")
     disks.daemon.wait_settled().kill()
     shutil.rmtree(disks.daemon.data_dir)
     for key in ("k", "streamed"):

@@ -157,6 +157,7 @@ def test_a_delete_keeps_the_older_version_without_room_for_a_copy(mount_small_di
     assert request(daemon, "DELETE", "backup")[0] == 200
     eventually(lambda: not (directories["b"] / "backup").exists())
     daemon.wait_settled()
+    eventually(lambda: not (directories["a"] / "backup").exists())
     for store in "ab":
         assert [version.read_bytes() == body for version in versions(store)] == [True], store
 

@@ -87,10 +87,10 @@ def test_versions_are_deleted_after_another_program_has_filled_the_disk(gateway,
     gateway.s3.put_bucket_versioning(Bucket="bucket", VersioningConfiguration={"Status": "Enabled"})
     old = gateway.put("key", LARGE, Metadata={"age": "old"})["VersionId"]
     new = gateway.put("key", LARGE[::-1] * 2)["VersionId"]
+    current = installed(disk / "objects/key", LARGE[::-1] * 2)
     gateway.daemon.wait_settled().kill()
     fill_disk(disk)
     gateway.crash_and_restart()
-    current = disk / "objects/key"
 
     marker = delete(gateway, "key")["VersionId"]
     eventually(lambda: not current.exists())
@@ -118,6 +118,8 @@ def test_a_version_moves_without_room_for_its_data(gateway, disk, scheme, full, 
     old = gateway.put("key", LARGE)["VersionId"]
     gateway.crash_and_restart()  # RocksDB turns its log into tables.
     new = gateway.put("key", b"new")["VersionId"]
+    if scheme == "file":
+        eventually(lambda: (disk / "objects/key").stat().st_size < MIB, ignoring=(FileNotFoundError,))
     gateway.daemon.wait_settled()
     if full == "target":  # The overwrite has copied the large body into RocksDB's log.
         gateway.crash_and_restart().daemon.wait_settled()

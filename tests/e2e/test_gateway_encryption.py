@@ -146,9 +146,15 @@ def test_other_data_in_place_of_an_encrypted_object_is_damage(gateway):
     (folder / "replaced").write_bytes(b"planted")
     (folder / "overwritten").write_bytes(b"planted")
     shutil.copy2(folder / "other", folder / "swapped")
+    bodies = set()
+
+    def is_reported_after_a_read(name):
+        bodies.add(gateway.get(name))  # Until an install has ended, a read comes from the log.
+        return name in gateway.daemon.cli("review", expect=None).stdout
+
     for name in names:
-        assert gateway.get(name) == TEXT
-        assert name in gateway.daemon.cli("review", expect=None).stdout
+        eventually(lambda: is_reported_after_a_read(name))
+    assert bodies == {TEXT}
 
 
 def test_a_plain_file_in_place_of_the_only_copy_leaves_a_hole(gateway):
@@ -258,8 +264,9 @@ def test_every_front_end_honours_the_default(gateway):
     for key, (size, etag) in objects.items():
         gateway.assert_replicated(key, TEXT if size == len(TEXT) else large, etag)
         assert gateway.list_store("rocks")[key] == etag.strip('"')
-        stored = (gateway.home / "dir" / key).read_bytes()
-        assert TEXT not in stored and stored == (gateway.home / "dir2" / key).read_bytes()
+        stored = (gateway.home / "dir2" / key).read_bytes()
+        assert TEXT not in stored
+        installed(gateway.home / "dir" / key, stored)
 
 
 def test_a_rotation_of_the_cluster_secret_keeps_objects_readable(gateway):

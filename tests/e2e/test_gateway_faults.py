@@ -101,7 +101,7 @@ def test_targets_serve_reads_while_the_primary_is_lost_and_not_replaced(gateway,
     gateway.start(failover=True,
                   group='mode = "sync"\nread_preference = "nearest"\n' + SLOW_PRIMARY_TOLERANCE)
     gateway.put("k", b"replicated")
-    gateway.daemon.cli("failover", "--pause")
+    gateway.daemon.wait_settled().cli("failover", "--pause")
     remove_store(tmp_path / "dir")
     eventually(lambda: gateway.daemon.status()["primary_health"] == "unhealthy")
     assert gateway.get("k") == b"replicated"

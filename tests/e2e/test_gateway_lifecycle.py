@@ -7,7 +7,6 @@ import subprocess
 import pytest
 
 from support.gateway import KEY, KEY_SECTION, SECRET, client_of, raises_s3_error
-from support.plain_files import installed
 from support.ports import reserve_port
 from support.regions import REGIONS, Regions
 from support.wait import DEFAULT_TIMEOUT, eventually
@@ -41,8 +40,10 @@ def test_changed_tags_move_no_data_and_stay_with_their_version(gateway):
     s3 = gateway.start().s3
     s3.put_bucket_versioning(Bucket="bucket", VersioningConfiguration={"Status": "Enabled"})
     first = gateway.put("k", Tagging="old=1")["VersionId"]
-    written = installed(gateway.home / "dir2/k").stat().st_ctime_ns
+    gateway.daemon.wait_settled()
+    written = (gateway.home / "dir2/k").stat().st_ctime_ns
     s3.put_object_tagging(**K, Tagging=tag_set(a="1", b="<ü>"))
+    gateway.daemon.wait_settled()
     assert (gateway.home / "dir2/k").stat().st_ctime_ns == written
     assert s3.get_object(**K)["TagCount"] == 2
     s3.copy_object(Bucket="bucket", Key="copy", CopySource=K)

@@ -133,8 +133,11 @@ def test_a_linked_version_survives_an_edit_of_its_key_in_place(gateway):
     s3.put_bucket_versioning(Bucket="bucket", VersioningConfiguration={"Status": "Enabled"})
     version = gateway.put("k", body)["VersionId"]
     with path.open("rb") as original:
-        s3.delete_object(**K, VersionId=s3.delete_object(**K)["VersionId"])
-        assert os.fstat(original.fileno()).st_ino == path.stat().st_ino
+        marker = s3.delete_object(**K)["VersionId"]
+        eventually(lambda: not path.exists())
+        s3.delete_object(**K, VersionId=marker)
+        assert os.fstat(original.fileno()).st_ino == installed(path).stat().st_ino
+    gateway.daemon.wait_settled()
     with path.open("r+b") as file:
         file.write(b"edited")
     gateway.put("k", b"next")

@@ -9,6 +9,7 @@ import pytest
 from support.commands import summary
 from support.daemon import GROUP, write_private
 from support.gateway import MIB, noise, raises_s3_error
+from support.plain_files import installed
 from support.recovery import POLICY, fill, running, running_recovered, versions_in
 from support.serving import client_for, listen_options
 from support.small_disk import fill_disk
@@ -262,7 +263,7 @@ def test_targets_have_every_version_after_a_kill_and_a_switchover(gateway, mode)
         assert [each[3] for each in contents_of_versions(gateway.s3, "bucket")] == bodies[::-1]
     gateway.put("b", b"later")
     eventually(lambda: (gateway.home / "dir/b").read_bytes() == b"later", ignoring=(FileNotFoundError,))
-    assert (gateway.home / "dir2/a").read_bytes() == bodies[-1]
+    installed(gateway.home / "dir2/a", bodies[-1])
 
 
 def test_a_target_takes_over_from_a_lost_directory_with_every_acknowledged_write(gateway):

@@ -16,6 +16,7 @@ import pytest
 
 from support.commands import unwrapped
 from support.daemon import GROUP
+from support.plain_files import installed
 from support.small_disk import fill_disk
 from support.wait import eventually
 from support.write_load import WriteLoad
@@ -34,10 +35,10 @@ def assert_nothing_lost(daemon, load):
     daemon.wait_settled()
     assert load.acknowledged
     for key, body in load.acknowledged.items():
-        stored = read(daemon, "a", key)
+        stored = read(daemon, "b", key)
         assert stored in [body, *load.in_doubt[key]], key
-        for store in "bc":
-            assert read(daemon, store, key) == stored, (store, key)
+        assert read(daemon, "c", key) == stored, key
+        installed(daemon.home / "a" / key, stored)
 
 
 def assert_unaffected(daemon, load):
@@ -138,7 +139,7 @@ def test_full_target_catches_up_when_space_is_freed(mount_small_disk, daemon):
     filler.unlink()
     daemon.wait_settled()
     for key in keys:
-        assert read(daemon, "b", key) == read(daemon, "a", key)
+        installed(daemon.home / "a" / key, read(daemon, "b", key))
 
 
 @pytest.mark.slow

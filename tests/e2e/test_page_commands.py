@@ -33,5 +33,8 @@ def test_the_commands_of_the_runbook_work(daemon):
     daemon.put("reports/may.csv", b"wrong")
     daemon.wait_settled()
     env = daemon.godwit.environment({"PATH": f"{daemon.godwit.binary.parent}:{os.environ['PATH']}"})
-    script = "\n".join(all_commands_of("docs/guides/runbook.md"))
-    assert "All is well" in run("bash", "-ec", script, cwd=daemon.home, env=env)
+    output = ""
+    for command in all_commands_of("docs/guides/runbook.md"):
+        output += run("bash", "-ec", command, cwd=daemon.home, env=env)
+        daemon.wait_settled()  # A verify must not find the drill's object in flight.
+    assert "All is well" in output

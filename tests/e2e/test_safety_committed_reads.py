@@ -21,7 +21,8 @@ def test_a_write_that_a_frozen_target_lacks_is_not_readable(regions):
         pool.submit(regions.put, "sgp1", "plan", b"second")
         # No store shows an uncommitted entry, so a read need not wait for the commit.
         log = regions["nyc3"].home / "nyc3-documents/.godwit/log"
-        eventually(lambda: any(b"second" in path.read_bytes() for path in log.iterdir()))
+        eventually(lambda: any(b"second" in path.read_bytes() for path in log.iterdir()),
+                   ignoring=(FileNotFoundError,))
         for region in ("sgp1", "nyc3"):
             assert regions.get(region, "plan?timeout=1s&preference=nearest") in (503, 504, b"first")
         assert regions.get("nyc3", "other") == b"first"

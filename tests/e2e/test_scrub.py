@@ -31,6 +31,8 @@ def put_locked_version(gateway):
         "Rule": {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 30}}})
     gateway.put("k", b"monday")
     gateway.put("k", b"ransom")
+    installed(gateway.home / "dir/k", b"ransom")
+    gateway.daemon.wait_settled()
 
 
 def older_version(gateway, store):
@@ -68,8 +70,9 @@ def test_a_get_of_a_damaged_object_succeeds_and_starts_its_repair(gateway, kind)
     else:
         gateway.put("k", body)
     assert gateway.get("k") == body
+    path = installed(gateway.home / "dir/k", body)
     gateway.daemon.wait_settled()
-    corrupt(installed(gateway.home / "dir/k", body))
+    corrupt(path)
     assert gateway.get("k") == body
     eventually(lambda: scrub_of(gateway.daemon, "dir").get("repaired") == 1)
     assert gateway.get("k") == body

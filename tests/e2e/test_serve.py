@@ -7,6 +7,7 @@ import tomllib
 import pytest
 
 from support.commands import assert_error, read_tree, summary, unwrapped, write_file
+from support.plain_files import installed
 from support.ports import reserve_port
 from support.serving import client_for, serving, wait_until_well
 from support.wait import eventually
@@ -29,7 +30,7 @@ def test_a_store_that_is_appended_later_is_filled_and_the_credentials_stay(godwi
         client_for(access).put_object(Bucket="photos", Key="early", Body=b"2")
         eventually(lambda: "All is well" in godwit("status", "--config", access["config"]).stdout)
         assert summary(godwit, "status")["mode"] == "semi_sync"
-        assert (godwit.home / 'two "2"/my data/photos/k').read_bytes() == b"1"
+        installed(godwit.home / 'two "2"/my data/photos/k', b"1")
     with serving(godwit, "other/my data", *ports) as access:
         assert pathlib.Path(access["secret_key_file"]).read_text() != secret
         assert client_for(access).list_buckets()["Buckets"] == []
@@ -108,6 +109,7 @@ def test_a_group_is_not_synced_with_its_own_store(godwit, ports):
             assert_error(godwit("sync", "--delete", *pair, expect=2), "a store of the group main")
             assert_error(godwit("verify", "--repair", "--delete", *pair, expect=2), "a store of the group main")
         assert read(access, "sub/k") == b"1"
+        installed(godwit.home / "a/photos/sub/k")
         assert "1 objects" in godwit("verify", "main:photos", "a/photos", expect=6).stdout  # unproven by listings
 
 
@@ -142,7 +144,7 @@ def test_the_stores_are_recognised_in_any_order_and_the_survivor_is_served(godwi
         assert access == first and read(access, "k") == b"1"
         client_for(access).put_object(Bucket="photos", Key="k", Body=b"3")
         wait_until_well(godwit, access)
-        assert (godwit.home / three / "photos/k").read_bytes() == b"3"
+        installed(godwit.home / three / "photos/k", b"3")
     # The former primary returns at another path, with a write that no other store has.
     with serving(godwit, "away/objects", two, three, *ports) as access:
         config = ("--config", access["config"])

@@ -563,7 +563,8 @@ class TestSeveralNodes:
                 node.send_signal(signal.SIGTERM)
             eventually(lambda: all("stopping" in node.log() for node in group.fra))
         assert [node.wait_exit() for node in group.fra] == [0, 0]
-        assert {(group.home / "nyc" / bucket / "k").read_text() for bucket in BUCKETS} == {"last"}
+        for bucket in BUCKETS:
+            installed(group.home / "nyc" / bucket / "k", b"last")
 
     def test_status_explains_an_outage_of_etcd(self, make_group):
         group = make_group(nodes=1, shards=1, others=()).start()

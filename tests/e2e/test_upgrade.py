@@ -136,7 +136,8 @@ def test_a_rolling_upgrade_under_load_fails_no_request(regions, clients, etcd):
     for region in REGIONS:
         assert not any("failover_triggered" in log for log in regions[region].logs().values())
         store = regions[region].home / f"{region}-documents"
-        assert {key: etag_of((store / key).read_bytes()) for key in load.etags} == load.etags
+        for key, etag in load.etags.items():
+            eventually(lambda: etag_of((store / key).read_bytes()) == etag, ignoring=(FileNotFoundError,))
 
 
 @pytest.mark.quick

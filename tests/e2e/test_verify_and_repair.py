@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from support.daemon import GROUP
+from support.plain_files import installed
 from support.wait import eventually
 
 
@@ -72,8 +73,8 @@ def test_differences_are_reported_everywhere_until_they_are_repaired(daemon, tmp
 def test_repair_trusts_two_targets_over_a_corrupted_primary(daemon, tmp_path):
     daemon.configure().start()
     daemon.put("k?mode=sync", b"good data")
+    path = installed(tmp_path / "a/k")
     daemon.wait_settled()
-    path = tmp_path / "a/k"
     before = path.stat()
     with path.open("r+b") as file:
         file.write(b"BAD")

@@ -65,8 +65,9 @@ def test_buckets_are_created_and_deleted_with_their_keys(group, old, new):
     for key in ("empty/", "logs/", "logs-old/", "logs-old/k"):
         delete(group, key)
     group.wait_settled()
-    assert contents(old) == contents(new) == {
+    assert contents(new) == {
         "explicit": {}, "implicit": {"large": bytes(17 << 20)}, "logs": EXISTING["logs"]}
+    eventually(lambda: contents(old) == contents(new))
     for key in ("implicit/", "logs/"):
         assert group.request("GET", f"{GROUP}/objects/{key}")[0] == 404
     assert_is_consistent(group)
@@ -84,6 +85,7 @@ def test_the_bucket_name_that_minio_reserves_is_escaped(group, new):
     new.rules.append(lambda request: "//" in request.key and refuse(400, "XMinioInvalidObjectName"))
     group.put("minio/", b"")
     group.put("minio/k")
+    group.wait_settled()
     assert contents(new) == EXISTING
     assert_is_consistent(group)
 

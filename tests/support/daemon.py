@@ -357,7 +357,10 @@ class Daemon:
         assert run.returncode == 0, run.stdout + run.stderr
 
     def wait_settled(self, group=GROUP):
-        """Waits until every target of the group has caught up."""
+        """Waits until every target of the group has applied and installed all writes.
+
+        The primary has then installed them too, but the deletes of spares can take longer; see plain_files.py.
+        """
         def is_settled():
             targets = self.status(group)["targets"]
             assert all(target["caught_up"] for target in targets), targets
