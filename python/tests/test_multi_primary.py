@@ -216,9 +216,8 @@ def test_read_your_writes_across_regions(open_db):
         receipt = db.write("k", i, region=("sgp1", "nyc3", "fra1")[i % 3])
         assert receipt.nodes == (("sgp1", "nyc3", "fra1")[i % 3],)
         assert db.read("k") == i
-    for region in ("sgp1", "nyc3", "fra1"):  # A delete covers only the writes that its region has seen.
-        db.delete("k", region=region)
-    eventually(lambda: db.read("k") is None)
+    db.delete("k")
+    assert db.read("k") is None
     with pytest.raises(InvalidArgumentError, match=r"did you mean 'nyc3'\?"):
         db.write("k", 1, region="nyc")
 

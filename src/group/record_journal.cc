@@ -50,7 +50,6 @@ class RecordPage {
     const ListOptions range{.prefix = prefix_, .start_after = cursor.listed};
     const std::unique_ptr<Listing> listing = group_.list(range, latest_);
     if (!group_.local_view().has_primary()) {
-      GODWIT_CO_CHECK(co_await listing->next(context_));  // waits for a complete catalog
       // This page never crosses the network, so its size does not matter.
       GODWIT_CO_TRY(auto all, co_await group_.local_view().records(context_, prefix_));
       for (auto& record : all) push({record.key.substr(prefix_.size()), std::move(record.value)});

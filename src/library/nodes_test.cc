@@ -257,7 +257,7 @@ TEST_F(Nodes, a_node_with_an_empty_disk_votes_only_after_initial_sync) {
   EXPECT_TRUE(eventually([&] { return read(fra1, "k") + read(sgp1, "k") == "newnew"; }));
 }
 
-TEST_F(Nodes, a_cloned_machine_refuses_writes_once_it_has_noticed_the_original) {
+TEST_F(Nodes, a_cloned_machine_accepts_no_write) {
   const auto pair_of = [this](const std::string& name) {
     ReplicationConfig config = config_of(name);
     config.replicas.pop_back();
@@ -276,9 +276,11 @@ TEST_F(Nodes, a_cloned_machine_refuses_writes_once_it_has_noticed_the_original) 
   config.replicas[0].url = path("clone");
   config.nodes.listen = "127.0.0.1:" + std::to_string(ports_[2].number());
   const Node clone = ReplicatedStore::open(config).value();
-  EXPECT_TRUE(sgp1->put("k1", "1", {.mode = Mode::sync, .timeout = kHangLimit}));
-  EXPECT_TRUE(eventually([&] { return !clone->put("k3", "3"); }))
-      << "no node would replicate from the clone";
+  const auto refused = clone->put("k1", "1");
+  ASSERT_FALSE(refused) << "no node would replicate from the clone";
+  EXPECT_TRUE(refused.error().message().contains("a cloned machine?"));
+  EXPECT_FALSE(clone->put("k2", "2", {.mode = Mode::sync}));
+  EXPECT_EQ(read(nyc3, "k2"), "not_found");
   EXPECT_EQ(status_of(clone, "sgp1").health, Health::unhealthy);
   EXPECT_TRUE(sgp1->put("k4", "4", {.mode = Mode::sync, .timeout = kHangLimit}));
 }
@@ -295,7 +297,11 @@ TEST_F(Nodes, a_node_with_different_settings_is_rejected_with_both_values) {
   EXPECT_TRUE(eventually([&] { return names_both(status_of(sgp1, "fra1").last_error); }));
   EXPECT_TRUE(eventually([&] { return names_both(status_of(fra1, "sgp1").last_error); }));
   EXPECT_TRUE(eventually([&] { return names_both(status_of(fra1, "nyc3").last_error); }));
-  EXPECT_FALSE(fra1->put("k", "alone", {.mode = Mode::sync, .timeout = 5s}));
+  sgp1.reset();
+  nyc3.reset();
+  const auto refused = fra1->put("k", "alone");
+  ASSERT_FALSE(refused);
+  EXPECT_TRUE(names_both(refused.error().to_string())) << refused.error().to_string();
 }
 
 TEST_F(Nodes, conditional_writes_are_rejected_on_all_nodes) {

@@ -47,11 +47,13 @@ class MeshGroup::Write {
 
   Task<Receipt> run(const Context& context) {
     GODWIT_CO_CHECK(check_options());
-    GODWIT_CO_CHECK(set_.check_unique());
+    GODWIT_CO_CHECK(co_await set_.await_admission(context));
     GODWIT_CO_TRY(const std::vector<MeshStore*> order, candidates());
     auto locking = options_.expected || options_.merge ? group_.locks_.lock_exclusive(context, key_)
                                                        : group_.locks_.lock_shared(context, key_);
     GODWIT_CO_TRY(auto lock, co_await std::move(locking));
+    if (put_ == nullptr && !options_.expected && !order.front()->is_paused())
+      GODWIT_CO_CHECK(co_await cover_own_stores(context));
     GODWIT_CO_CHECK(co_await gather(context, *order.front()));
     for (MeshStore* const store : order) {
       // A hung store must not use up the caller's time.
@@ -151,12 +153,27 @@ class MeshGroup::Write {
     if (options_.expected) quorum = std::max(*quorum, set_.options().read_quorum);
     GODWIT_CO_TRY(answers_, co_await set_.gather(context, key_, quorum));
     if (options_.expected || options_.time || options_.merge) co_return Result<void>();
-    for (const MeshSet::Answer& answer : std::exchange(answers_, {})) {
-      extend(intent_.replaced, answer.state.context);
-      for (const Sibling& version : answer.state.versions)
-        latest_ = std::max(latest_, HybridTime{version.row.time()});
+    for (const MeshSet::Answer& answer : std::exchange(answers_, {})) replace(answer.state);
+    co_return Result<void>();
+  }
+
+  /// A concurrent put wins over a delete, so a delete must replace all that its process has
+  /// written. A paused store counts as another site.
+  Task<void> cover_own_stores(const Context& context) {
+    if (set_.stores().size() == 1 || replica::kind_of(key_).is_part) co_return Result<void>();
+    for (MeshStore& store : set_.stores()) {
+      if (store.is_paused()) continue;
+      const Result<KeyVersions> state = co_await store.read(context, key_);
+      if (state) replace(*state);
+      if (!state && store.is_available()) co_return fail(state.error());
     }
     co_return Result<void>();
+  }
+
+  void replace(const KeyVersions& state) {
+    extend(intent_.replaced, state.context);
+    for (const Sibling& version : state.versions)
+      latest_ = std::max(latest_, HybridTime{version.row.time()});
   }
 
   /// A condition also counts the writes at a store that has failed, or is paused.
@@ -328,7 +345,7 @@ class MeshGroup::View final : public group::LocalView {
 
   Task<std::vector<group::SystemRecord>> records(const Context& context,
                                                  const std::string& prefix) const override {
-    GODWIT_CO_CHECK(co_await group_.set_.await_complete(context, nearest()));
+    GODWIT_CO_CHECK(co_await group_.set_.await_records(context, nearest(), prefix));
     co_return co_await own().records(context, prefix);
   }
   Task<group::Usage> usage(const Context& context, const std::string& prefix) const override {

@@ -162,6 +162,8 @@ void MeshSet::update() {
     if (read == others || voters >= witnesses) store.grant_vote();
     store.is_complete |= store.progress().may_vote || (has_read_reachable && read > 0);
   }
+  for (const RemoteStore& store : remote_)
+    has_agreed_ |= !store.news().release.empty() && !store.mismatch();
   for (Puller& puller : pullers_) puller.wake();
   changed_.notify_all();
 }
@@ -178,12 +180,53 @@ Result<void> MeshSet::check_unique() const {
               "stop the clone, or give it an empty data_dir, an empty store and a new name"));
 }
 
+Task<void> MeshSet::await_admission(const Context& context) {
+  const auto is_recognized = [this] {
+    return std::ranges::none_of(remote_, &RemoteStore::awaits_recognition);
+  };
+  if (world_.mono_now() < introduced_)
+    std::ignore = co_await changed_.wait_until(context.with_deadline(introduced_), is_recognized);
+  const auto is_decided = [this] {
+    return std::ranges::none_of(remote_, &RemoteStore::reaches_other_process) || !check_unique();
+  };
+  if (Result<void> decided = co_await changed_.wait_until(context, is_decided); !decided)
+    co_return fail(std::move(decided).error().with(Outcome::not_applied));
+  for (const RemoteStore& store : remote_) {
+    if (has_agreed_ || !store.mismatch()) continue;
+    co_return fail(Error(Code::unavailable, store.mismatch()->message())
+                       .with(Outcome::not_applied)
+                       .with_hint("use the same config on all nodes"));
+  }
+  co_return check_unique();
+}
+
 Task<void> MeshSet::await_complete(const Context& context, const MeshStore& store) {
   const auto is_decided = [&store] { return store.is_complete || !store.is_available(); };
   std::ignore =
       co_await changed_.wait_until(context.with_timeout(store.options().check_timeout), is_decided);
   GODWIT_CO_CHECK(context.check());
   co_return store.check_complete();
+}
+
+Task<void> MeshSet::await_records(const Context& context, MeshStore& store,
+                                  const std::string& prefix) {
+  const auto copy_from = [&](Peer& source) -> Task<void> {
+    ChangeQuery query{.reader = store.name(), .after = {}, .merged = {}, .records = prefix};
+    for (bool has_more = true; has_more;) {
+      GODWIT_CO_TRY(const ChangePage page, co_await source.changes(context, query));
+      for (const KeyVersions& offer : page.keys)
+        GODWIT_CO_CHECK(co_await store.merge(context, source, offer));
+      query.after = page.end;
+      has_more = page.has_more;
+    }
+    co_return Result<void>();
+  };
+  for (Peer* const source : peers()) {
+    if (store.is_complete || !source->is_available() || !source->report().is_complete) continue;
+    // After an error, another store or the end of the initial sync can still supply the records.
+    if (co_await copy_from(*source)) co_return Result<void>();
+  }
+  co_return co_await await_complete(context, store);
 }
 
 // Quorums.

@@ -55,8 +55,16 @@ class MeshSet {
 
   /// Fails with unavailable if the other nodes reach another process at this node's address.
   [[nodiscard]] Result<void> check_unique() const;
+  /// Waits until nothing suggests that the other nodes will ignore this node's writes. Errors, all
+  /// not applied: those of `check_unique` and of `context`; unavailable if this node has met only
+  /// nodes with different settings.
+  [[nodiscard]] Task<void> await_admission(const Context& context);
   /// Waits for a few seconds until `store` is complete. Errors: unavailable; those of `context`.
   [[nodiscard]] Task<void> await_complete(const Context& context, const MeshStore& store);
+  /// Makes sure that `store` has the system records with `prefix`. A store in its initial sync
+  /// takes those from a complete store, ahead of the objects. Errors: as for `await_complete`.
+  [[nodiscard]] Task<void> await_records(const Context& context, MeshStore& store,
+                                         const std::string& prefix);
 
   struct Answer {
     Peer* store = nullptr;
@@ -100,7 +108,9 @@ class MeshSet {
   std::list<RemoteStore> former_remote_;  ///< may still be in use by a call
   std::list<Puller> pullers_;
   std::list<Puller> former_pullers_;
+  const MonoTime introduced_ = world_.mono_now() + kIntroductionTime;
   bool awaits_openings_ = true;
+  bool has_agreed_ = false;  ///< Another node has had this node's settings.
   ConditionVariable changed_;
   CancelSource stop_;
   const Context background_ = Context(world_).with_cancel(stop_.token());

@@ -32,6 +32,20 @@ Task<std::string> checksums_of(Task<GetResult> opening) {
   co_return checksums.encode();
 }
 
+Result<ChangePage> read_records(const log::CatalogRows& rows, const ChangeQuery& query) {
+  std::vector<std::string> keys;
+  GODWIT_CHECK(rows.walk(format::CAUSALITY, query.records, query.after.name, [&keys](Row& row) {
+    keys.push_back(row.key());
+    return kv::WalkStep{.stops = keys.size() == kPageSize};
+  }));
+  ChangePage page{.has_more = keys.size() == kPageSize};
+  for (const std::string& key : keys) {
+    page.end.name = log::RowKey{format::CAUSALITY, key}.name();
+    GODWIT_TRY(page.keys.emplace_back(), read_versions(rows, key));
+  }
+  return page;
+}
+
 }  // namespace
 
 Result<bool> is_complete(const log::Rows& rows) {
@@ -536,6 +550,10 @@ Task<ChangePage> MeshStore::changes(const Context& context, const ChangeQuery& q
   // Lets the changes of a burst share a page, and a push arrive first.
   constexpr Duration kLinger = 20ms;
   GODWIT_CO_CHECK(check_session());
+  if (!query.records.empty()) {
+    const auto read = [&query](const log::CatalogRows& rows) { return read_records(rows, query); };
+    co_return co_await replica().catalog().read_atomically(context, read);
+  }
   const auto is_known = [this](const Cursor& cursor) {
     return cursor.name.empty() || replica().journal().received().contains(cursor.entry);
   };
@@ -573,9 +591,8 @@ Task<Vote> MeshStore::vote(const Context& context, const std::string& key, bool 
   GODWIT_CO_TRY(KeyVersions state, co_await read(context, key));
   for (const Sibling& version : state.versions) {
     if (!pins || !version.row.has_body()) continue;
-    pins_.emplace_back(
-        world_.mono_now() + kPinTime,
-        replica().installer().pin(log::owner_of(version.row), version.row.body().id()));
+    pins_.emplace_back(world_.mono_now() + kPinTime,
+                       replica().installer().pin(version.row.body().id()));
   }
   co_return Vote{std::move(state), may_vote};
 }

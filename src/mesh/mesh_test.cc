@@ -165,6 +165,14 @@ TEST_F(Mesh, replicates_the_puts_and_deletes_of_every_region) {
   for (const TargetStatus& each : group->status().targets) EXPECT_TRUE(each.caught_up) << each.name;
 }
 
+TEST_F(Mesh, deletes_the_write_that_the_process_has_just_made_in_another_region) {
+  start();
+  put("b", "k", "new");
+  remove("a", "k");
+  sleep(5s);
+  expect_everywhere({});
+}
+
 TEST_F(Mesh, keeps_the_loser_of_a_conflict_for_review_in_every_store) {
   start();
   isolate(true);
@@ -349,6 +357,21 @@ TEST_F(Mesh, replicates_the_other_keys_beside_one_whose_body_is_unreadable) {
   view("a").conditions = {};
   sleep(5min);
   EXPECT_EQ(objects("b"), objects("a"));
+}
+
+TEST_F(Mesh, stops_reporting_failed_reads_although_no_client_reads_again) {
+  start();
+  put("a", "k", kLarge + "large");
+  sleep(3min);
+  view("a").conditions.unreadable_key = "k";
+  for (int i = 0; i < 2; ++i) {
+    EXPECT_EQ(get("k"), kLarge + "large");
+    sleep(2min);
+  }
+  EXPECT_EQ(group->status().background_failures.size(), 1U);
+  view("a").conditions.unreadable_key.clear();
+  sleep(2min);
+  EXPECT_THAT(group->status().background_failures, IsEmpty());
 }
 
 TEST_F(Mesh, forgets_a_delete_only_once_every_store_has_it) {

@@ -21,6 +21,9 @@ struct ChangeQuery {
   Cursor after;
   Cursor merged;       ///< The reader's log has all changes up to here.
   bool waits = false;  ///< for a few seconds, if there is no change
+  /// Selects only the system records with this prefix, in the order of their keys. `after` then
+  /// names a key.
+  std::string records = {};
 };
 
 struct ChangePage {

@@ -23,10 +23,12 @@ RemoteStore::RemoteStore(World& world, const NodeFacts& self, const log::Transpo
 asio::awaitable<void> RemoteStore::run(Context until_closed) {
   const CancelScope while_connected(until_closed, connection_.token());
   const Context& context = while_connected.context();
+  const MonoTime introduced = world_.mono_now() + kIntroductionTime;
   while (context.check()) {
     co_await exchange(context);
     // A call from a silent node ends the wait, but must not cause a storm of heartbeats.
-    if (co_await context.sleep(50ms))
+    if (!co_await context.sleep(50ms)) break;
+    if (!awaits_recognition() || world_.mono_now() >= introduced)
       std::ignore = co_await is_due_.wait(context, world_.mono_now() + 450ms);
   }
 }
@@ -44,8 +46,7 @@ asio::awaitable<void> RemoteStore::exchange(const Context& context) {
     news_ = *std::move(news);
     mismatch_ = log::find_mismatch(self_.settings, news_.settings);
     std::ignore = permits_.record_clock(name(), news_.clock);  // A permit then asks for more time.
-    if (news_.caller == 0 || news_.caller == self_.process || now - responded_ > kSilenceUntilAway)
-      recognized_ = now;
+    if (!reaches_other_process() || now - responded_ > kSilenceUntilAway) recognized_ = now;
     responded_ = now;
     round_trip_ = round_trip_ == Duration() ? now - sent : (7 * round_trip_ + (now - sent)) / 8;
   } else if (is_opening() || now - responded_ >= kSilenceUntilAway ||
@@ -55,6 +56,10 @@ asio::awaitable<void> RemoteStore::exchange(const Context& context) {
     presence_.cancel();
   }
   on_change_();
+}
+
+bool RemoteStore::reaches_other_process() const {
+  return awaits_recognition() && news_.caller != 0;
 }
 
 // After a restart, the node names the previous process until its next heartbeat.

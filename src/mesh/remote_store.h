@@ -32,6 +32,9 @@ struct NodeFacts {
   std::vector<std::string> secret_ids = {};
 };
 
+/// For this long after its start, a node waits for the others to recognize it.
+inline constexpr Duration kIntroductionTime = std::chrono::seconds(1);
+
 /// A store of another node. Errors and thread safety: as for Peer.
 class RemoteStore final : public Peer {
  public:
@@ -48,8 +51,17 @@ class RemoteStore final : public Peer {
   void set_token(const std::string& token);
   /// Is empty until the node has responded.
   [[nodiscard]] const News& news() const { return news_; }
-  /// Returns true if the node keeps reaching another process at this node's address.
+  /// Returns true unless the node is unreachable, or has reached this process.
+  [[nodiscard]] bool awaits_recognition() const {
+    return !silence_ && news_.caller != self_.process;
+  }
+  /// Returns true if the node reaches another process at this node's address. That may be this
+  /// process's predecessor.
+  [[nodiscard]] bool reaches_other_process() const;
+  /// Returns true if that has lasted too long for a predecessor.
   [[nodiscard]] bool reaches_clone() const;
+  /// Returns how the settings of the node's last response differ from this node's.
+  [[nodiscard]] const std::optional<Error>& mismatch() const { return mismatch_; }
   [[nodiscard]] Duration round_trip() const { return round_trip_; }
 
   /// See node::OtherNodes::send.

@@ -127,7 +127,7 @@ void Feed::note_wants(const Queued& queued) {
   wants.last_index = entry.position().index();
   for (const format::Row& row : entry.rows()) {
     if (row.has_body() && !row.is_body_optional()) {
-      wants.bodies[id_of(row)] = {wants.last_index, owner_of(row), row.body().id()};
+      wants.bodies[id_of(row)] = {wants.last_index, row.body().id()};
     } else {
       wants.bodies.erase(id_of(row));
     }
@@ -143,8 +143,7 @@ void Feed::renew_goals(bool renews_all) {
     if (wants.goal > 0 && !has(wants.goal, bucket) && !renews_all) continue;
     std::erase_if(wants.bodies, [&](const auto& each) { return has(each.second.index, bucket); });
     std::vector<std::shared_ptr<void>> pins;
-    for (const auto& [row, body] : wants.bodies)
-      pins.push_back(primary().installer().pin(body.key, body.id));
+    for (const auto& [row, body] : wants.bodies) pins.push_back(primary().installer().pin(body.id));
     wants.pins = std::move(pins);
     wants.goal = wants.last_index;
     if (!wants.bodies.empty() || renews_all) report_news();

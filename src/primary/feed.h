@@ -127,7 +127,6 @@ class Feed {
   struct Wants {
     struct Body {
       std::uint64_t index = 0;  ///< of the entry
-      std::string key;
       std::string id;
     };
     std::map<RowId, Body> bodies;

@@ -634,6 +634,10 @@ Replication Leader::describe() const {
     const auto is_sibling = [](const Feed* feed) { return feed->target().is_at_home(); };
     status.copies_written = 1 + need.count - count_feeds(need.feeds, is_sibling);
   }
+  // Whoever waits for the targets expects the plain objects in every store that can take them.
+  const Installer& installer = replica().installer();
+  const bool is_installing =
+      installer.backlog() > 0 && !installer.is_store_full() && parts_.primary.is_available();
   for (const Feed& feed : feeds_) {
     const std::string& name = feed.target().name();
     const FollowerState follower = feed.target().state();
@@ -641,7 +645,7 @@ Replication Leader::describe() const {
     Replication::Target& target = status.targets.emplace_back(
         name, Standing::joining, FeedReport(feed).write_lag(),
         FeedReport(feed).pending_writes() + uninstalled - follower.own_entries);
-    target.has_all = feed.backlog() + uninstalled == 0;
+    target.has_all = feed.backlog() + uninstalled == 0 && !is_installing;
     if (status.refusal && voters_.counts_on(feed) && !feed.is_promising())
       status.missing_target = name;
     if (feed.is_filling() || !feed.target().has_seat) continue;

@@ -275,6 +275,9 @@ Task<void> drop_tombstones(const Context& context, Replica& primary,
       for (const Row& listed : page) {
         GODWIT_TRY(const OptionalRow row, draft.rows.find(RowKey::of(listed)));
         if (!row || row->time() != listed.time()) continue;
+        // The tombstone shows that a set-aside write of its key is superseded.
+        GODWIT_TRY(const OptionalRow item, draft.rows.first(format::REVIEW, row->key() + '\0', ""));
+        if (item) continue;
         draft.erase(RowKey::of(listed));
         horizon.time = std::max(horizon.time, write_in(listed).time);
       }

@@ -109,6 +109,24 @@ TEST_F(Group, a_failover_keeps_every_commit_and_the_former_primary_drops_its_fai
   EXPECT_THAT(objects("a"), ElementsAre(Pair("k1", kLarge + "committed"), Pair("k2", "later")));
 }
 
+TEST_F(Group, a_target_keeps_the_body_that_an_uncommitted_write_has_replaced_until_a_commit) {
+  policy.min_sync_replicas = 2;
+  start({"a", "b", "c"});
+  ASSERT_TRUE(finish(put("k", kLarge + "committed")));
+  sleep(5s);
+  set_away("c", true);
+  ASSERT_FALSE(finish(put("k", "in doubt")));
+  kill();
+  ++disk;
+  start({"a", "b", "c"}, /*away=*/"c");
+  sleep(5min);
+  for (const char* const name : {"a", "b"})
+    EXPECT_THAT(objects(name, kSpareKeys), ElementsAre(Pair(testing::_, kLarge + "committed")));
+  set_away("c", false);
+  sleep(5min);
+  for (const char* const name : {"a", "b"}) EXPECT_THAT(objects(name, kSpareKeys), IsEmpty());
+}
+
 TEST_F(Group, with_degrade_writes_continue_and_a_target_that_is_behind_never_takes_over) {
   policy.degrades = true;
   start({"a", "b"});

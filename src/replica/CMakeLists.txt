@@ -15,7 +15,7 @@ godwit_add_library(replica
           read_only_replica.cc replica.cc sequencer.cc stager.cc ${generated}.cc
   DEPS base world kv store clock transfer replica_format
   LINK nlohmann_json::nlohmann_json PkgConfig::PROTOBUF PkgConfig::ZSTD
-  TESTS decide/decisions_test.cc log/stored_log_test.cc replica_test.cc
+  TESTS decide/decisions_test.cc log/stored_log_test.cc replica_simulation_test.cc replica_test.cc
   TEST_DEPS store_file store_memory store_layers)
 # The generated code does not follow our warning policy.
 set_source_files_properties(${generated}.cc PROPERTIES

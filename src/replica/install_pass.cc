@@ -154,7 +154,7 @@ class Installer::Pass {
     co_return Result<void>();
   }
 
-  /// A body counts as kept while it is pinned, or while the write that replaces it is unconfirmed.
+  /// A body counts as kept while it is pinned.
   Task<void> read_state() {
     GODWIT_CO_CHECK(co_await record_abandoned_body());
     GODWIT_CO_TRY(state_, co_await parts_.catalog.state_of(context_, key_));
@@ -174,11 +174,10 @@ class Installer::Pass {
         installer_.damage_.remaining.insert(body.id());
       }
       if (body.role() != Location::OBSOLETE) continue;
-      if (const auto pin = installer_.pins_.find(body.id()); pin != installer_.pins_.end()) {
-        pin->second.has_kept_body = true;
-      } else if (!parts_.is_unconfirmed(key_)) {
-        continue;
-      }
+      auto pin = installer_.pins_.find(body.id());
+      if (pin == installer_.pins_.end()) pin = installer_.pins_.find(kAllBodies);
+      if (pin == installer_.pins_.end()) continue;
+      pin->second.keys.insert(key_);
       pinned_.insert(body.id());
       body.set_role(Location::KEPT);
     }
@@ -557,11 +556,18 @@ class Installer::Pass {
       parts_.bodies.discard(name, installer_.record_failure(written.error()));
       co_return fail(std::move(written).error());
     }
+    const Location before = body;
     release(body);
     body.set_spare_object(name);
     body.clear_is_held();
     const Result<void> saved = co_await save();
-    saved ? parts_.bodies.mark_recorded(name) : parts_.bodies.discard(name);
+    if (saved) {
+      parts_.bodies.mark_recorded(name);
+    } else {  // The pass may continue, and must then not record a spare that is being deleted.
+      parts_.bodies.discard(name);
+      released_.pop_back();
+      body = before;
+    }
     co_return saved;
   }
 

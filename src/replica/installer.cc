@@ -200,12 +200,12 @@ Task<ExternalChange> Installer::inspect(const Context& context, const std::strin
   co_return change ? change : fail(blame_store(std::move(change).error()));
 }
 
-std::shared_ptr<void> Installer::pin(const std::string& key, const std::string& id) {
+std::shared_ptr<void> Installer::pin(const std::string& id) {
   ++pins_[id].holders;
-  return {this, [key, id](Installer* installer) {
+  return {this, [id](Installer* installer) {
             const auto pin = installer->pins_.find(id);
             if (--pin->second.holders > 0) return;
-            if (pin->second.has_kept_body) installer->revisit(key);
+            for (const std::string& key : pin->second.keys) installer->revisit(key);
             installer->pins_.erase(pin);
           }};
 }

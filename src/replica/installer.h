@@ -79,9 +79,6 @@ class Installer {
     /// still on its way from the primary. Only a vanished body may stay unexplained.
     std::function<Task<ExternalChange>(const Context&, const Finding&)> review;
     OtherStores* others = nullptr;  ///< null in a group of one store
-    /// Returns true if a later epoch can undo the last write of a key. The bodies that the write
-    /// has replaced then stay, because no other store may have them.
-    std::function<bool(const std::string& key)> is_unconfirmed = [](auto&) { return false; };
   };
 
   /// Requests of earlier processes can change any name until `late_until`.
@@ -116,9 +113,11 @@ class Installer {
   /// staged under that name.
   [[nodiscard]] Task<ExternalChange> inspect(const Context& context, const std::string& key);
 
-  /// Keeps the body `id` of `key` while the result exists, even if no row needs the body any more.
-  /// Has no effect on a body that is obsolete already. The result must not outlive the installer.
-  [[nodiscard]] std::shared_ptr<void> pin(const std::string& key, const std::string& id);
+  /// Keeps the body `id` while the result exists, even if no row needs the body any more. Has no
+  /// effect on a body that has been released already. The result must not outlive the installer.
+  [[nodiscard]] std::shared_ptr<void> pin(const std::string& id);
+  /// An argument of `pin`. No body has this ID.
+  static constexpr const char* kAllBodies = "*";
   /// Waits until no key is being worked on, and starts no work while the result exists.
   [[nodiscard]] Task<std::shared_ptr<void>> pause(const Context& context);
   /// Tries the refused keys again now.
@@ -210,7 +209,7 @@ class Installer {
 
   struct Pin {
     std::size_t holders = 0;
-    bool has_kept_body = false;
+    std::set<std::string> keys;  ///< whose passes have kept a body for this pin
   };
 
   [[nodiscard]] Task<void> wait_until(const Context& context, std::function<bool()> is_met);

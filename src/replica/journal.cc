@@ -69,6 +69,7 @@ Task<void> Journal::start(const Context& context, const Remainder& remainder) {
   last_sequence_ = std::max(progress.sequence, remainder.last_sequence);
   notes_ = remainder.notes;
   saved_unconfirmed_ = unconfirmed_ = progress.unconfirmed;
+  replaced_bodies_ = parts_.installer.pin(Installer::kAllBodies);
   std::vector<const format::Entry*> entries;
   for (const Remainder::Piece& piece : remainder.pieces) entries.push_back(&piece.committed.entry);
   GODWIT_CO_TRY(const States stored, co_await named_.look_up(context, entries));
@@ -284,12 +285,14 @@ void Journal::notify() {
 
 void Journal::commit(std::uint64_t index) {
   if (std::exchange(committed_, index) < index && count_applicable() > 0) has_work_.notify_all();
-  if (unconfirmed_.empty() || index == 0) return;
-  if (!pending_.empty() && is_restoring(pending_.front().last())) return;
-  // The installer has kept the bodies that these writes have replaced.
-  for (const std::string& key : std::exchange(unconfirmed_, {})) {
-    if (!replica::kind_of(key).has_value_in_catalog) parts_.installer.revisit(key);
-  }
+  if (!replaced_bodies_ || index == 0 || index < applied_.end().index) return;
+  const auto is_in_doubt = [index](const Pending& entry) {
+    return is_restoring(entry.last()) ||
+           (entry.mark == Mark::applied && entry.last().position().index() > index);
+  };
+  if (std::ranges::any_of(pending_, is_in_doubt)) return;
+  replaced_bodies_.reset();
+  unconfirmed_.clear();
   has_work_.notify_all();
 }
 
@@ -300,6 +303,7 @@ Task<void> Journal::flush(const Context& context) {
     add_written_keys(piece, unconfirmed_);
     return true;
   });
+  replaced_bodies_ = parts_.installer.pin(Installer::kAllBodies);
   committed_ = kEverything;
   has_work_.notify_all();
   const Result<void> flushed = co_await wait_until(context, [this] { return steps_.empty(); });

@@ -23,6 +23,10 @@
 //
 // No entry ever leaves the log. To undo entries, a store appends a *restoring* entry, which becomes
 // complete and is applied only together with them.
+//
+// A start and a `flush` apply entries whose commit is unknown. A later epoch can undo those, and no
+// other store may have the bodies that they replace. The store therefore releases no body until a
+// commit covers all applied entries.
 namespace godwit::log {
 
 /// An entry, with those of its bodies that this store has staged.
@@ -110,7 +114,7 @@ class Journal {
   /// Returns the bodies of the unapplied entries. Call `advance` after excusing some.
   [[nodiscard]] NamedBodies& bodies() { return named_; }
   /// Returns the keys of this store's own writes that a start or a `flush` has applied without a
-  /// known commit. The next commit empties the set, but only after any jump has undone its share.
+  /// known commit. Their commit empties the set, as does the jump that undoes them.
   [[nodiscard]] const std::set<std::string>& unconfirmed() const { return unconfirmed_; }
 
   /// Returns why the log or the catalog makes no progress, or null.
@@ -166,6 +170,7 @@ class Journal {
   std::deque<Step> steps_;                                 ///< unapplied
   std::size_t secured_steps_ = 0;
   std::uint64_t committed_ = 0;
+  std::shared_ptr<void> replaced_bodies_;  ///< a pin, while an applied entry may lack its commit
   std::set<std::string> unconfirmed_;
   std::set<std::string> saved_unconfirmed_;  ///< in the catalog
   NamedBodies named_{parts_.catalog};

@@ -13,6 +13,8 @@ namespace {
 
 using format::Location;
 
+constexpr std::optional<ByteRange> kWholeBody{};
+
 /// Returns how long requests of the earlier processes can still change the store.
 Duration late_time(World& world, const Tail& tail, Duration window) {
   if (!tail.is_closed()) return kInstallerHandoverTime + window;
@@ -34,6 +36,18 @@ Result<GetResult> open_bytes(const format::Body& body, std::string_view bytes,
   return GetResult{
       .info = {.size = bytes.size()},
       .body = std::make_unique<MemoryBody>(std::string(bytes.substr(part.offset, part.size)))};
+}
+
+/// Repeats a failed read while `has_failed` is true, because no client may read the store again.
+asio::awaitable<void> retry_read(Context context, const bool& has_failed,
+                                 std::function<Task<GetResult>(const Context&)> read,
+                                 std::function<void()> on_success) {
+  constexpr Duration kInterval = std::chrono::minutes(1);
+  while (co_await context.sleep(kInterval)) {
+    if (!has_failed) break;
+    const Result<GetResult> object = co_await read(context.with_timeout(kInterval));
+    if (object || replica::is_not_found(object)) on_success();
+  }
 }
 
 /// Holds MountPoint::name of the last opening. No key of the catalog starts with a capital.
@@ -161,14 +175,11 @@ Task<void> Replica::assemble(const Context& context, const OpenedLog& log) {
   const auto review = [this](const Context& caller, const Finding& finding) {
     return importer_->review(caller, finding);
   };
-  const auto is_unconfirmed = [this](const std::string& key) {
-    return resources_.others != options_.merged_stores && journal_->unconfirmed().contains(key);
-  };
   bodies_.emplace(world_, store, objects_, catalog_, run_->id());
   bodies_->ignore_runs_before(log.remainder.notes.first_known_run());
   installer_.emplace(world_,
                      Installer::Parts{store, *run_, catalog_, *bodies_, resources_.failures, review,
-                                      resources_.others, is_unconfirmed},
+                                      resources_.others},
                      options_.installer, world_.mono_now() + late);
   stager_.emplace(world_, Stager::Parts{store, *run_, catalog_, *bodies_, *installer_},
                   options_.max_inline_size);
@@ -458,16 +469,21 @@ Task<GetResult> Replica::or_elsewhere(const Context& context, Result<GetResult> 
                                       const format::Row& row, const Location& body,
                                       std::optional<ByteRange> range) {
   const bool has_vanished = replica::is_not_found(own) && has_place(body);
-  const auto record = [&] {
-    resources_.failures.record({"read objects", resources_.store.identity().url}, own);
+  const auto record = [this](const Result<void>& read) {
+    has_failed_read_ = !read;
+    resources_.failures.record({"read objects", resources_.store.identity().url}, read);
   };
-  if (own && std::exchange(has_failed_read_, false)) record();
+  if (own && has_failed_read_) record({});
   if (own || has_vanished || resources_.others == nullptr) co_return own;
   Result<GetResult> other = co_await resources_.others->open(context, row.body(), range);
   // The client notices nothing, so only the status can show this failure.
   if (other && !replica::is_not_found(own) && !is_unmet_condition(own.error())) {
-    has_failed_read_ = true;
-    record();
+    const auto read = [this, content = row.body(), body](const Context& limited) {
+      return bodies_->open(limited, content, body, kWholeBody);
+    };
+    if (!has_failed_read_ && background_.check())
+      loops_.spawn(retry_read(background_, has_failed_read_, read, [record] { record({}); }));
+    record(fail(own.error()));
   }
   co_return other || replica::is_not_found(own) ? std::move(other) : std::move(own);
 }

@@ -507,9 +507,16 @@ void Cluster::start_gateway(Node& node) {
 Task<void> Cluster::reconfigure(Node& node, Names stores) {
   if (node.is_up && options_.nodes) {
     const Names before = node.config;
+    // The daemon's reload changes the other nodes' stores first, and keeps its own meanwhile.
+    const auto is_own = [&](const std::string& name) { return &node_of(name) == &node; };
+    Names first = stores;
+    if (!options_.hosts.empty()) {
+      std::erase_if(first, is_own);
+      std::ranges::copy_if(before, std::inserter(first, first.end()), is_own);
+    }
     for (const std::string& group : groups_) {
       GroupRunner& runner = node.runner(group);
-      GODWIT_CO_CHECK(runner.group->targets().set_remote(config_of(options_, node, group, stores)));
+      GODWIT_CO_CHECK(runner.group->targets().set_remote(config_of(options_, node, group, first)));
       if (options_.hosts.empty()) continue;
       const Result<void> changed = co_await change_targets(node, runner, stores);
       node.config = before;

@@ -62,7 +62,7 @@ asio::awaitable<std::vector<CheckResult>> find_public_versions(const Context& co
       CheckResult finding{.id = "public_versions",
                           .group = group.name,
                           .about = name,
-                          .why = "deleted and overwritten objects remain below .godwit/versions/",
+                          .why = "deleted and overwritten objects remain below .godwit/bodies/",
                           .todo = "deny public access to .godwit/, or turn keep_versions off"};
       if (spec.scheme == "s3") {
         if (!co_await node::is_public_bucket(context, spec, group.ca_file)) continue;

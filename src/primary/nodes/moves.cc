@@ -298,6 +298,15 @@ Task<MoveReport> NodeSet::Moves::appoint(const Move& move) {
   MoveReport step = report;
   step.to = to;
   const GroupStatus status = status_of(set_.world_, set_);
+  // The siblings that have failed with the primary must not hold up the successor's commits.
+  Names lost;
+  const std::vector<Peer*> stores = set_.peers();
+  const std::string& node = stores.front()->options().node;
+  for (const Peer* const store : stores) {
+    if (move.plan.is_former_lost && !node.empty() && store->options().node == node &&
+        !store->is_available() && store->name() != to)
+      lost.push_back(store->name());
+  }
   const auto has_happened = [&](const GroupState& state) {
     return state.epoch == from_.epoch + 1 && state.primary == to;
   };
@@ -318,6 +327,7 @@ Task<MoveReport> NodeSet::Moves::appoint(const Move& move) {
     state.veto = {};
     Names named = named_in(state);
     if (move.keeps_name) named.push_back(state.primary);
+    std::erase_if(named, [&lost](const std::string& name) { return has_name(lost, name); });
     state.count_move(move.options, set_.world_.wall_now());
     // Until an epoch begins, the risks of several moves add up.
     state.may_lack_commits = (state.inherits_commits && state.may_lack_commits) || !report.exact;

@@ -112,8 +112,10 @@ class RowListing final : public Listing {
   Task<Page> next(const Context& context) override {
     GODWIT_CO_CHECK(context.check());
     if (freshness_ == Freshness::latest) GODWIT_CO_CHECK(co_await stores_.await_readable(context));
-    GODWIT_CO_TRY(Member* const source,
-                  from_.empty() ? &stores_.local() : readable_store(stores_, from_));
+    Member* source = &stores_.local();
+    if (!from_.empty()) {
+      GODWIT_CO_TRY(source, co_await readable_store(context, stores_, from_));
+    }
     if (source->replica() == nullptr) co_return fail(Code::unavailable, "the store is not open");
     Replica& replica = *source->replica();
     GODWIT_CO_CHECK(replica.check_readable());
@@ -155,16 +157,26 @@ std::unique_ptr<Listing> list_rows(ReplicaSet& stores, const ListOptions& range,
   return std::make_unique<RowListing>(stores, range, freshness, from);
 }
 
-Result<Member*> readable_store(ReplicaSet& stores, const std::string& name) {
+Task<Member*> readable_store(const Context& context, ReplicaSet& stores, const std::string& name) {
   const Result<Member*> member = stores.find(name);
-  if (!member) return fail(Code::invalid_argument, member.error().message());
-  if ((*member)->is_paused()) return fail(Code::precondition_failed, "the target is paused");
+  if (!member) co_return fail(Code::invalid_argument, member.error().message());
+  if ((*member)->is_paused()) co_return fail(Code::precondition_failed, "the target is paused");
   Replica* const store = (*member)->replica();
-  if (store == nullptr) return fail(Code::unavailable, "store '" + name + "' is not open");
+  if (store == nullptr) co_return fail(Code::unavailable, "store '" + name + "' is not open");
+  if (store->sequencer().is_leading()) co_return member;
+  Journal& journal = store->journal();
+  const Leader* const leader = stores.current_leader();
+  if (leader != nullptr && leader->has_committed() && (*member)->is_available() &&
+      journal.complete().epoch == leader->last_visible().epoch) {
+    const Position held = std::min(journal.complete(), leader->last_visible());
+    const Context limited = context.with_timeout(std::chrono::seconds(1));
+    std::ignore =
+        co_await journal.wait_until(limited, [&] { return journal.applied().contains(held); });
+  }
   // Such a store would deny the keys that it has yet to receive.
-  if (!store->sequencer().is_leading() && store->journal().applied().empty())
-    return fail(Code::unavailable, "store '" + name + "' is in initial sync");
-  return member;
+  if (journal.applied().empty())
+    co_return fail(Code::unavailable, "store '" + name + "' is in initial sync");
+  co_return member;
 }
 
 format::Table table_of(std::string_view key) {

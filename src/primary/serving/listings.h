@@ -17,8 +17,10 @@ enum class Freshness : std::uint8_t {
                                                  Freshness freshness = Freshness::latest,
                                                  const std::string& from = {});
 
-/// Returns the store `name` of this process, if its catalog can serve a read.
-[[nodiscard]] Result<Member*> readable_store(ReplicaSet& stores, const std::string& name);
+/// Returns the store `name` of this process, if its catalog can serve a read. If this process has
+/// the primary, a target first gets a second to apply the commits that its log holds.
+[[nodiscard]] Task<Member*> readable_store(const Context& context, ReplicaSet& stores,
+                                           const std::string& name);
 
 /// Returns the table that has the addressable key `key`, or the keys with that prefix.
 [[nodiscard]] format::Table table_of(std::string_view key);

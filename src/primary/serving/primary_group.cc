@@ -473,7 +473,7 @@ Task<Member*> PrimaryGroup::source_of(const Context& context, const std::string&
     GODWIT_CO_CHECK(check_confirmed(*stores_, replica::client_key_of(key)));
     co_return &stores_->local();
   }
-  co_return readable_store(*stores_, options.from);
+  co_return co_await readable_store(context, *stores_, options.from);
 }
 
 Task<group::ReadResult> PrimaryGroup::read(const Context& context, const std::string& key,

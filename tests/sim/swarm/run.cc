@@ -83,7 +83,7 @@ Cluster::Options options_of(const Plan& plan, Story& story, Subscriber& subscrib
 }
 
 /// What the faults have done to a store.
-enum class Damage : std::uint8_t { none, repairable, refused };
+enum class Damage : std::uint8_t { none, repairable, lasting };
 using DamageOf = std::function<Damage(const std::string& store)>;
 
 bool refuses_reads(const Plan& plan, const std::string& store) {
@@ -121,7 +121,7 @@ std::string problem_in(const Plan& plan, const GroupStatus& status, const std::s
   for (const ScrubStatus& scrub : status.scrubs) {
     if (scrub.damaged + scrub.repaired > 0 && damage_of(scrub.store) == Damage::none)
       return "damage that did not happen: " + scrub.store;
-    if (scrub.damaged > 0 && !(damage_of(scrub.store) == Damage::refused &&
+    if (scrub.damaged > 0 && !(damage_of(scrub.store) == Damage::lasting &&
                                exemptions.excuse(Exemption::holes_in_status)))
       return "damage: " + scrub.store;
   }
@@ -559,8 +559,11 @@ class Run {
     std::string problem;
     std::string reporter;
     const DamageOf damage_of = [this](const std::string& store) {
+      // Without a primary, a version that `keep_versions` retains belongs to one store.
+      const bool may_be_unique = !plan_.has_primary() && plan_.has(Ingredient::keep_versions);
       if (rot_.has_struck(store))
-        return rot_.has_struck_refused_key() ? Damage::refused : Damage::repairable;
+        return rot_.has_struck_refused_key() || may_be_unique ? Damage::lasting
+                                                              : Damage::repairable;
       return amnesia_.has_struck() && amnesia_.victim() == store ? Damage::repairable
                                                                  : Damage::none;
     };

@@ -64,6 +64,26 @@ TEST_P(AnySibling, a_stopping_node_hands_over_to_the_other_node) {
   EXPECT_EQ(cluster_.primary(), "b");
 }
 
+class LostSibling : public SiblingsTest {};
+INSTANTIATE_TEST_SUITE_P(, LostSibling,
+                         testing::Values(with_c_at("a", {.mode = Mode::sync, .has_spare = true})),
+                         testing::PrintToStringParamName());
+
+TEST_P(LostSibling, holds_up_no_write_after_the_failover_from_its_node) {
+  for (const char* const name : {"d", "a", "b"})
+    ASSERT_TRUE(result_of(cluster_.reconfigure(node(name), {"a", "b", "c", "d"})));
+  start_node("d");
+  ASSERT_TRUE(until([&] { return standing("d") == Standing::in_sync; }));
+  put("before");
+  settle();
+  lose_node("a");
+  ASSERT_TRUE(until([&] { return primary_node().name != "a"; }, 8s));
+  put("after");
+  start_node("a");
+  settle();
+  EXPECT_TRUE(holds("c", "docs/k", "after"));
+}
+
 class ReturningSibling : public SiblingsTest {};
 INSTANTIATE_TEST_SUITE_P(, ReturningSibling, testing::Values(with_c_at("a")),
                          testing::PrintToStringParamName());
