@@ -59,7 +59,8 @@ def system_calls(server, turn, writes):
 def written_bytes(server, mib):
     s3 = client_of(f"http://127.0.0.1:{server.enable_versioning().port}", lab.KEY, lab.SECRET)
     parts = max(mib // 8, 1)
-    written = bytes_written_for_version(server.pids[0], s3, "bench", os.urandom(8 * MIB), parts)
+    store = pathlib.Path(f"/proc/{server.pids[0]}/cwd/objects")
+    written = bytes_written_for_version(server.pids[0], store, s3, "bench", os.urandom(8 * MIB), parts)
     yield row("Bytes written per byte of an upload with equal parts", written["upload"] / (parts * 8 * MIB), 1.1, 2)
     for step in "delete", "undelete":
         yield row(f"KiB written to {step} a versioned object of {parts * 8:,} MiB", written[step] / 1024, 1024)

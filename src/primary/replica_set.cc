@@ -400,20 +400,26 @@ asio::awaitable<void> ReplicaSet::drain(const Context& context) {
   std::ignore = co_await leader->wait_for_replay(context.with_timeout(kReplayPatience));
   if (leader->check_targets(policy().mode))
     std::ignore = co_await replica().sequencer().drain(context);
-  // The status shows what remains.
+  const Position before = replica().journal().received().end();
+  std::vector<Peer*> working;  // The status shows what remains at the other stores.
   for (Peer* const store : peers()) {
     // A store that throttles fails its health checks, but has only asked for a later attempt.
     const Context patient = context.with_timeout(store->options().sync_timeout);
-    const Position before = replica().journal().received().end();
     Result<void> caught_up;
     while (!(caught_up = co_await catch_up(context, *store))) {
       if (store->fault() == nullptr || store->fault()->code() != Code::throttled) break;
       if (!co_await patient.sleep(100ms)) break;
     }
-    // The first copy of another program's file adds an entry with the file's checksums.
-    if (caught_up && !store->is_remote() && replica().journal().received().end() != before)
-      std::ignore = co_await catch_up(context, *store);
+    if (caught_up) working.push_back(store);
   }
+  if (leader != leader_ || !leader->check_targets(policy().mode)) co_return;
+  // The copies of other programs' files have yielded checksums, which need a last entry.
+  failures_.report({"record checksums", local_->name()},
+                   co_await replica().importer().checksums().commit(context));
+  const auto no_change = [](Draft&) { return Result<void>(); };
+  std::ignore = co_await replica().write(context, no_change);  // follows any periodic commit
+  if (replica().journal().received().end() == before) co_return;
+  for (Peer* const store : working) std::ignore = co_await catch_up(context, *store);
 }
 
 asio::awaitable<void> ReplicaSet::close(const Context& context) {

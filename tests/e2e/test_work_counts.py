@@ -79,12 +79,12 @@ def test_small_requests_keep_their_numbers_of_system_calls(gateway):
     check(delete, 14, fsyncs=1)
 
 
-def test_an_upload_is_written_once_and_its_version_is_never_copied(gateway):
+def test_an_upload_is_written_twice_and_its_version_is_never_copied(gateway):
     gateway.daemon.start()
     gateway.s3.create_bucket(Bucket="bucket")
     enable_versioning(gateway.s3)
-    written = bytes_written_for_version(gateway.daemon.process.pid, gateway.s3, "bucket",
-                                        noise(5 * MIB), 3)
-    assert 15 * MIB <= written["upload"] <= 1.1 * 15 * MIB
+    written = bytes_written_for_version(gateway.daemon.process.pid, gateway.home / "dir", gateway.s3,
+                                        "bucket", noise(5 * MIB), 3)
+    assert 15 * MIB <= written["upload"] <= 2.1 * 15 * MIB  # The install joins the parts.
     assert written["delete"] < MIB
     assert written["undelete"] < MIB

@@ -459,7 +459,9 @@ asio::awaitable<void> Cluster::start_group(Node& node, GroupRunner& runner) {
   const Duration timeout = std::exchange(node.first_open_timeout, {});
   const Context limited = timeout > Duration() ? context.with_timeout(timeout) : context;
   auto group = co_await open_group(limited, std::move(setup));
-  if (!group && timeout > Duration()) co_return co_await start_group(node, runner);
+  // A supervisor restarts a daemon whose store has lost several responses in a row.
+  if (!group && (timeout > Duration() || group.error().message() == "the response was lost"))
+    co_return co_await start_group(node, runner);
   if (!group) throw std::runtime_error("a node cannot start: " + group.error().to_string());
   runner.group = *std::move(group);
   runner.replicas().events().subscribe([this, name](const Event& event) {

@@ -412,11 +412,17 @@ class PrimariesRun {
       const auto stored = co_await test::read_object(context_, cluster_.store(region), key);
       bodies.insert(stored.value_or(""));
     }
-    if (bodies.size() > 1) {
+    // A store keeps its earlier object in the place of a version whose only copy is destroyed.
+    const std::string first = regions().front();
+    const Context context = call_at(first);
+    const ReadOptions own{.from = first};
+    const Result<Head> current = co_await group_of(first).head(context, key, own);
+    const bool may_be_lost = was_emptied_ && current &&
+                             !std::ranges::contains(bodies, current->info.size, &std::string::size);
+    if (bodies.size() > 1 && !may_be_lost) {
       violate(fmt::format("{}: the stores hold different objects: {} and {}", key,
                           name_of(*bodies.begin()), name_of(*bodies.rbegin())));
     }
-    const bool may_be_lost = was_emptied_ && bodies.rbegin()->empty();
     for (const std::string& region : regions()) {
       const std::optional<Seen> seen = co_await read(region, key);
       if (seen ? !bodies.contains(seen->body) : !may_be_lost)
