@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include "coordination/group_file.h"
+#include "replica/decide/attributes.h"
 #include "replica/decide/decide.h"
 #include "world/for_each.h"
 
@@ -31,6 +32,25 @@ void describe_loss(const Succession& plan, const Leader* leader, const Peer& suc
     report.lacking = report.at_risk.size();
     report.exact = true;
   }
+}
+
+/// Adds the objects whose rows `successor` has applied without their bodies, such as another
+/// program's writes at the primary `lost`.
+Task<void> add_missing_bodies(const Context& context, const Member& lost, const Member& successor,
+                              MoveReport& report) {
+  if (lost.is_readable() || successor.is_filling()) co_return Result<void>();
+  Catalog& catalog = successor.replica()->catalog();
+  GODWIT_CO_TRY(const std::vector<format::Location> bodies, co_await catalog.pending(context));
+  std::set<std::string> listed;
+  for (const WriteAtRisk& write : report.at_risk) listed.insert(write.key);
+  for (const format::Location& body : bodies) {
+    if (!body.is_missing() || body.role() != format::Location::CURRENT) continue;
+    GODWIT_CO_TRY(const OptionalRow row, co_await catalog.find(context, {.key = body.key()}));
+    if (!row || listed.contains(body.key())) continue;
+    report.at_risk.push_back({body.key(), version_of(*row, lost.options().replica.region)});
+    ++report.lacking;
+  }
+  co_return Result<void>();
 }
 
 /// Adds the first error of `stores` to the error of `plan`, if any.
@@ -485,7 +505,12 @@ Task<MoveReport> LocalSet::fail_over(const Context& context, const MoveOptions& 
   if (!options.dry_run) GODWIT_CO_CHECK(co_await ask_to_move(context, plan.successor, options));
   report.lacking = lost.commit.index - std::min(complete.index, lost.commit.index);
   report.write_pause = plan.is_loss ? policy().write_pause() : Duration();
-  describe_loss(plan, leader_.get(), *find(plan.successor).value(), report);
+  const Member& successor = *find(plan.successor).value();
+  describe_loss(plan, leader_.get(), successor, report);
+  if (report.exact) {
+    const Context brief = context.with_timeout(1s);  // The list must not delay the failover.
+    report.exact = (co_await add_missing_bodies(brief, *local_, successor, report)).has_value();
+  }
   if (options.dry_run) co_return report;
   const Succession expected = plan;
   GODWIT_CO_TRY(plan, co_await succeed(context, Reason::failover, planner, options));

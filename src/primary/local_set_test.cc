@@ -75,6 +75,21 @@ TEST_F(Group, an_emptied_target_is_refilled) {
   EXPECT_TRUE(finish(put("k", "again")));
 }
 
+TEST_F(Group, a_failover_names_the_imported_object_whose_body_only_the_lost_primary_has) {
+  policy = {.mode = Mode::async, .fails_over = false};
+  start({"a", "b"});
+  sleep(5s);
+  view("a").conditions.unreadable_key = "k";
+  plant("a", "k", "another program's");
+  ASSERT_TRUE(finish(set->replica().installer().inspect(context, "k")));
+  sleep(5s);
+  set_away("a", true);
+  sleep(1min);
+  const MoveOptions plan{.kind = MoveKind::failover, .dry_run = true};
+  EXPECT_THAT(finish(set->move_primary(context, plan)).value().at_risk,
+              ElementsAre(testing::Field(&WriteAtRisk::key, "k")));
+}
+
 TEST_F(Group, a_pause_outlasts_the_process_and_its_disk) {
   start({"a", "b", "c"});
   ASSERT_TRUE(finish(set->pause_target(context, "c", true)));

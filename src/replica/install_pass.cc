@@ -41,6 +41,11 @@ Error held_removal() {
       .with_hint("restore the object, or drop the review item to delete the other copies");
 }
 
+Error lost_version() {
+  return Error(Code::corrupted, "no store has the data of an older or a losing version")
+      .with_hint("the current object is intact; delete that version, or drop its review item");
+}
+
 Error disputed_damage() {
   return Error(
              Code::corrupted,
@@ -689,6 +694,8 @@ class Installer::Pass {
         if (!filled && is_kept && filled.error().code() == Code::corrupted &&
             installer_.work_.at(key_).failures < 2 && !installer_.refused_.contains(key_))
           co_return fail(std::move(filled).error());
+        if (!filled && is_kept && filled.error().message() == lost_body().message())
+          filled = fail(lost_version());
         if (!filled) GODWIT_CO_CHECK(co_await refuse(std::move(filled)));
       }
       const bool stays_in_spare = is_kept || facts.is_refused;
