@@ -323,15 +323,25 @@ asio::awaitable<MeshSet::Acks> MeshSet::push(const Context& context, Push push,
   std::erase_if(stores, [&push](const Peer* store) {
     return store->name() == push.writer || store->is_paused();
   });
-  // The calls to a hung store must not pile up. Such a store pulls the write later.
-  if (std::cmp_greater_equal(std::ranges::count_if(stores, &Peer::is_available), needed))
-    std::erase_if(stores, [](const Peer* store) { return !store->is_available(); });
-  const auto delivery = std::make_shared<Delivery>(std::move(push), Acks(), stores.size());
-  for (Peer* const store : stores) loops_.spawn(deliver(*store, delivery));
-  const auto has_ended = [&] {
-    return delivery->acks.stores.size() >= needed || delivery->running == 0;
+  // The calls to a hung store must not pile up. Such a store pulls the write later, unless too few
+  // of the others take the write, because the store may have returned since its last check.
+  const auto away = std::ranges::stable_partition(stores, &Peer::is_available);
+  const std::span available(stores.begin(), away.begin());
+  const auto delivery = std::make_shared<Delivery>(std::move(push));
+  const auto send = [&](std::span<Peer* const> receivers) {
+    delivery->running += receivers.size();
+    for (Peer* const store : receivers) loops_.spawn(deliver(*store, delivery));
   };
-  std::ignore = co_await delivery->changed.wait_until(context, has_ended);
+  const auto lacks_receivers = [&] {
+    return delivery->acks.stores.size() + delivery->running < needed;
+  };
+  const auto is_held = [&] { return delivery->acks.stores.size() >= needed; };
+  send(available);
+  std::ignore = co_await delivery->changed.wait_until(
+      context, [&] { return is_held() || lacks_receivers(); });
+  if (lacks_receivers()) send(away);
+  std::ignore = co_await delivery->changed.wait_until(
+      context, [&] { return is_held() || delivery->running == 0; });
   co_return delivery->acks;
 }
 

@@ -9,6 +9,8 @@ void Arrivals::add(const format::Entry& entry) {
   const Write write{HybridTime{entry.time()}.wall(), world_.mono_now()};
   for (const format::Row& row : entry.rows()) {
     if (row.table() != format::OBJECT || (row.is_tombstone() && !has_deletes)) continue;
+    // An import gets its checksums in a second entry, which is no write.
+    if (entry.kind() == format::Entry::IMPORT && !row.body().block_checksums().empty()) continue;
     writes_.emplace(row.key(), write)->second.size = row.body().size();
     waiting_.insert(waiting_.end(), write.applied);
     new_keys_.push_back(row.key());

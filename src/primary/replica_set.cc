@@ -254,6 +254,12 @@ Task<Peer*> ReplicaSet::prepare_switchover(const Context& context, const MoveOpt
   Peer& target = feed->target();
   const Context approach = context.with_timeout(options.dry_run ? Duration() : options.patience);
   const Result<void> is_near = co_await leader->wait_for(approach, target, kNearlyCaughtUp);
+  // A complete target counts only once the other targets' read leases have ended.
+  const Context seating = context.with_timeout(2 * kReadLease);
+  while (!feed->status.is_counted && !feed->is_filling() && feed->is_in_sync() &&
+         !target.is_leaving) {
+    if (!co_await seating.sleep(50ms)) break;
+  }
   if (target.is_leaving)
     co_return fail(Code::precondition_failed, fmt::format("'{}' is leaving", target.name()));
   if (feed->is_filling() || !feed->status.is_counted)

@@ -42,7 +42,7 @@ Error held_removal() {
 }
 
 Error lost_version() {
-  return Error(Code::corrupted, "no store has the data of an older or a losing version")
+  return Error(Code::corrupted, "no store has intact data for an older or a losing version")
       .with_hint("the current object is intact; delete that version, or drop its review item");
 }
 
@@ -694,8 +694,8 @@ class Installer::Pass {
         if (!filled && is_kept && filled.error().code() == Code::corrupted &&
             installer_.work_.at(key_).failures < 2 && !installer_.refused_.contains(key_))
           co_return fail(std::move(filled).error());
-        if (!filled && is_kept && filled.error().message() == lost_body().message())
-          filled = fail(lost_version());
+        if (!filled && is_kept && filled.error().code() == Code::corrupted)
+          filled = fail(lost_version().caused_by(filled.error()));
         if (!filled) GODWIT_CO_CHECK(co_await refuse(std::move(filled)));
       }
       const bool stays_in_spare = is_kept || facts.is_refused;

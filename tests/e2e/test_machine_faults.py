@@ -95,9 +95,10 @@ def test_full_data_dir_refuses_writes_until_space_is_freed(mount_small_disk, dae
         if status == 200:
             return False  # The database still has preallocated space.
         error = json.loads(body)["error"]
-        if (status, error["code"]) != (507, "no_space") or (daemon.home / "a" / key).exists():
+        is_refused = error["outcome"] == "not_applied"  # The outcome of the first failure is unknown.
+        if (status, error["code"]) != (507, "no_space") or (is_refused and (daemon.home / "a" / key).exists()):
             pytest.fail(f"wrong error, or the refused write took effect: {status} {error}")
-        return error["outcome"] == "not_applied"  # The outcome of the first failure is unknown.
+        return is_refused
 
     disk = mount_small_disk("data", "128m")
     daemon.configure().start()

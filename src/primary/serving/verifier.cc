@@ -103,8 +103,12 @@ class Verifier {
       GODWIT_CO_TRY(names,
                     co_await select_unexpected(context_, primary.catalog(), std::move(names)));
       for (const auto& [key, object, row] : names) {
-        // The status already shows a refused key.
-        if (primary.installer().refusals().contains(key)) continue;
+        // The status already shows a refused key, but not that its body may be unreadable.
+        const auto& refusals = primary.installer().refusals();
+        const auto refusal = refusals.find(key);
+        if (refusal != refusals.end() &&
+            !(row && refusal->second.error.code() == Code::permission_denied))
+          continue;
         if (!row) unmanaged_.push_back(key);
         if (row && !(object && object->etag.empty())) suspects_.insert(key);
       }
