@@ -38,7 +38,7 @@ void describe_loss(const Succession& plan, const Leader* leader, const Peer& suc
 /// program's writes at the primary `lost`.
 Task<void> add_missing_bodies(const Context& context, const Member& lost, const Member& successor,
                               MoveReport& report) {
-  if (lost.is_readable() || successor.is_filling()) co_return Result<void>();
+  if (successor.is_filling()) co_return Result<void>();
   Catalog& catalog = successor.replica()->catalog();
   GODWIT_CO_TRY(const std::vector<format::Location> bodies, co_await catalog.pending(context));
   std::set<std::string> listed;
