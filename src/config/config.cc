@@ -495,7 +495,8 @@ Result<void> Reader::read_locations(const toml::node& node) {
     if (!all_groups_.contains(name)) return is_local;
     if (!is_local) s3.foreign_locations.insert(name);
   }
-  for (const GroupConfig& group : config_.groups) {
+  for (GroupConfig& group : config_.groups) {
+    group.has_buckets = group.name == s3.new_buckets_in;
     const bool is_listed = group.name == s3.new_buckets_in || s3.locations.contains(group.name);
     if (s3.locations.empty() || !is_listed || group.topology == Topology::primary_replica) continue;
     return error_at(node, fmt::format("the group '{}' has no primary", group.name),

@@ -205,6 +205,7 @@ class MeshStore::Merge {
     const Metadata metadata = log::metadata_of(row.attributes());
     const log::Destination to{row.key(), metadata, body.id(), is_current};
     GODWIT_CO_TRY(log::StagedBody staged, co_await replica_->stage(context_, to, bytes));
+    staged.is_new = false;
     bodies_.push_back(std::move(staged));
     fetched_.staged.insert(body.id());
     co_return Result<void>();

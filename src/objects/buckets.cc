@@ -49,19 +49,16 @@ S3Task<void> check_deletable(const Bucket& bucket, replica::DeleteBucket request
                    "the bucket is not empty: it has objects, versions or delete markers");
 }
 
-/// Returns the first object in the bucket's folder, or else its directory as a common prefix.
+/// Returns the first object in the bucket's folder, if any.
 Task<std::vector<ListEntry>> first_entry(const Bucket& bucket, const ReadOptions& reads) {
   const Context context = bucket.operation_context();
-  auto listing = bucket.group->list({.prefix = bucket.prefix, .page_size = 1}, reads);
-  GODWIT_CO_TRY(std::vector<ListEntry> first, co_await listing->next(context));
-  if (!first.empty()) co_return first;
-  listing = bucket.group->list({.prefix = bucket.prefix, .depth = Depth::directories}, reads);
+  const auto listing = bucket.group->list({.prefix = bucket.prefix, .page_size = 1}, reads);
   co_return co_await listing->next(context);
 }
 
 /// Adds the top-level folders with valid bucket names to `names`.
-Task<void> add_folders(const Bucket& whole_group, Depth depth, std::set<std::string>& names) {
-  const auto listing = whole_group.group->list({.depth = depth}, whole_group.reads);
+Task<void> add_folders(const Bucket& whole_group, std::set<std::string>& names) {
+  const auto listing = whole_group.group->list({.depth = Depth::level}, whole_group.reads);
   while (true) {
     const Context context = whole_group.operation_context();
     GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(context));
@@ -201,7 +198,7 @@ S3Task<void> Buckets::check_exists(const std::string& name, const Bucket& bucket
   }
   const std::shared_ptr<BucketState> state = state_of(name);
   state->exists_until = world_.mono_now() + kFolderCacheTtl;
-  state->is_implicit = first->front().is_prefix || first->front().key != bucket.prefix;
+  state->is_implicit = first->front().key != bucket.prefix;
   co_return S3Result<void>();
 }
 
@@ -261,8 +258,7 @@ S3Task<std::vector<BucketInfo>> Buckets::all(const RequestId& request_id) {
     whole_group.reads = groups_.at(home).latest_reads();
     GODWIT_CO_CHECK(co_await records_.at(home).refresh());
     for (const auto& [name, record] : records_.at(home).values()) names.insert(name);
-    GODWIT_CO_CHECK(co_await add_folders(whole_group, Depth::level, names));
-    GODWIT_CO_CHECK(co_await add_folders(whole_group, Depth::directories, names));
+    GODWIT_CO_CHECK(co_await add_folders(whole_group, names));
   }
   std::vector<BucketInfo> buckets;
   for (const std::string& name : names) {
@@ -401,11 +397,6 @@ S3Task<void> Buckets::remove_from_group(const std::string& name, const RequestId
     // The other stores remove their directories only together with a marker.
     if (bucket.state->is_implicit) GODWIT_CO_CHECK(co_await bucket.put_marker());
     GODWIT_CO_CHECK(co_await bucket.group->remove(context, bucket.prefix, {}));
-    GODWIT_CO_TRY(const auto rest, co_await first_entry(bucket, bucket.reads));
-    if (!rest.empty() && rest.front().is_prefix) {
-      bucket.state->is_implicit = true;
-      co_return refuse(kBucketNotEmpty, replica::kDirectoryRemains);
-    }
     const auto erase = [](std::optional<std::string>& record) {
       record.reset();
       return Result<void>();

@@ -23,7 +23,7 @@ struct BucketInfo {
 
 /// The set of buckets: those in the config, and the top-level folders of `new_buckets_in`.
 ///
-/// A folder is a bucket while it has any object or is a directory of the store that accepts writes,
+/// A folder is a bucket while it has any object,
 /// so existing data needs no import. The empty object `NAME/`, the marker, keeps an empty bucket in
 /// existence. A bucket's settings are a system record in the bucket's own group. A primary creates
 /// and deletes buckets atomically, and rejects writes to a deleted bucket

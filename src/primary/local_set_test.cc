@@ -17,6 +17,16 @@ TEST_F(Group, a_single_store_gets_a_target_that_can_take_over) {
   EXPECT_EQ(read({.key = "k2"}), "together");
 }
 
+TEST_F(Group, a_failover_from_a_working_primary_keeps_its_last_writes) {
+  policy.mode = Mode::async;
+  start({"a", "b"});
+  sleep(5s);
+  view("b").conditions = {.put_delay = 300ms, .slow_prefix = "k"};
+  ASSERT_TRUE(finish(put("k", kLarge + "last")));
+  ASSERT_TRUE(finish(set->move_primary(context, {.kind = MoveKind::failover})));
+  EXPECT_EQ(read({.key = "k"}), kLarge + "last");
+}
+
 TEST_F(Group, an_incomplete_new_target_does_not_prevent_a_failover) {
   start({"a", "b"});
   ASSERT_TRUE(finish(put("k", kLarge + "old")));

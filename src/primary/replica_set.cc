@@ -285,6 +285,21 @@ Task<void> ReplicaSet::drain_into(const Context& context, const Peer& target) {
   co_return drained;
 }
 
+asio::awaitable<std::shared_ptr<void>> ReplicaSet::drain_briefly(const Context& context,
+                                                                 const MoveOptions& options) {
+  const std::shared_ptr<Leader> leader = leader_;
+  if (!leader || options.automatic || options.dry_run || !local_->is_available()) co_return nullptr;
+  const std::shared_ptr<void> held(leader.get(), [leader](void*) { leader->release_writes(); });
+  const Context brief = context.with_timeout(1s);
+  // The failover reports whatever remains.
+  std::ignore = co_await leader->hold_writes(brief);
+  for (const Peer* const store : peers()) {
+    if (store != local_ && store->is_available())
+      std::ignore = co_await leader->wait_for(brief, *store);
+  }
+  co_return held;
+}
+
 Task<void> ReplicaSet::begin_epoch(const Context& context, const Epoch& epoch,
                                    const Succession& plan, std::uint32_t moves, Naming naming,
                                    std::vector<format::Row> records) {

@@ -56,6 +56,7 @@ struct StagedBody {
   std::unique_ptr<StagedObject> object = {};  ///< null for an inline body
   /// A target keeps its copy for the entry while the handle under the target's name exists.
   std::map<std::string, std::shared_ptr<void>> copies = {};
+  bool is_new = true;  ///< false if another store has chosen the ID, so the catalog may know it
 
   [[nodiscard]] bool is_inline() const { return location.has_spare_segment(); }
 };

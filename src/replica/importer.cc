@@ -141,7 +141,10 @@ Task<void> Importer::adopt_page(const Context& context) {
     co_return Result<void>();
   };
   GODWIT_CO_CHECK(co_await for_each_index(world_, page.size(), kConcurrentHeads, complete));
-  if (page.empty()) GODWIT_CO_CHECK(co_await record_omissions(context, listing_->omissions()));
+  if (page.empty()) {
+    GODWIT_CO_CHECK(co_await record_omissions(context, listing_->omissions()));
+    GODWIT_CO_CHECK(co_await adopt_empty_buckets(context));
+  }
   std::vector<format::Row> versions;
   for (const ListEntry& object : page) {
     if (!object.etag.empty() && !in_use_.contains(object.key))
@@ -160,6 +163,32 @@ Task<void> Importer::adopt_page(const Context& context) {
   if (page.empty()) listing_.reset();
   adopted_.notify_all();
   co_return Result<void>();
+}
+
+/// Gives each such bucket the empty object "NAME/", which the installer writes.
+Task<void> Importer::adopt_empty_buckets(const Context& context) {
+  if (!options_.is_bucket || !parts_.store.capabilities().has_directories) co_return Result<void>();
+  const auto listing = parts_.store.list({.depth = Depth::directories});
+  while (true) {
+    GODWIT_CO_TRY(const std::vector<ListEntry> folders, co_await listing->next(context));
+    if (folders.empty()) co_return Result<void>();
+    std::vector<format::Row> markers;
+    for (const ListEntry& folder : folders) {
+      if (!options_.is_bucket(std::string_view(folder.key).substr(0, folder.key.size() - 1)))
+        continue;
+      const ListEntry marker{
+          .key = folder.key, .etag = to_hex(md5({})), .modified = world_.wall_now()};
+      markers.emplace_back(version_of(marker)).mutable_body()->clear_adopted_etag();
+    }
+    GODWIT_CO_CHECK(co_await write(context, [&markers](Draft& draft) -> Result<void> {
+      for (const format::Row& marker : markers) {
+        GODWIT_TRY(const OptionalRow object, draft.rows.first(format::OBJECT, marker.key(), ""));
+        GODWIT_TRY(KeyHistory history, KeyHistory::load(draft, marker.key()));
+        if (!object) GODWIT_CHECK(history.put(marker));
+      }
+      return {};
+    }));
+  }
 }
 
 Task<void> Importer::adopt_early(const Context& context, const std::string& key) {

@@ -60,12 +60,15 @@ class Importer {
   /// Returns `removed` if a vanished object counts as deleted, and else `kept` or `held`.
   using DeletePolicy = std::function<ExternalChange()>;
 
+  using BucketTest = std::function<bool(std::string_view name)>;
   struct Options {
     std::string group;
     std::string store;
     bool has_other_writers = false;
     bool submits_changes = false;  ///< see InstallerOptions
     DeletePolicy on_delete;
+    /// Selects the top-level directories that the adoption makes buckets even without an object.
+    BucketTest is_bucket = {};
   };
 
   Importer(World& world, Parts parts, Options options)
@@ -96,6 +99,7 @@ class Importer {
 
  private:
   [[nodiscard]] Task<void> adopt_page(const Context& context);
+  [[nodiscard]] Task<void> adopt_empty_buckets(const Context& context);
   [[nodiscard]] Task<ExternalChange> review_at_target(const Context& context,
                                                       const Finding& finding);
   [[nodiscard]] format::Row version_of(const ListEntry& object) const;

@@ -109,6 +109,7 @@ class Installer::Pass {
     const bool misses_body = find_body(&Location::is_missing) != nullptr;
     is_seen_ = is_settled() && !misses_body && (is_installed(recorded) || !may_differ);
     while (true) {
+      GODWIT_CO_CHECK(saved_);
       if (is_seen_ && !stranger_) GODWIT_CO_CHECK(co_await repair_damage());
       const NameFacts facts = gather_facts();
       if (is_installed(facts)) installer_.mark_installed(key_, change);
@@ -256,6 +257,7 @@ class Installer::Pass {
   }
 
   Task<void> refuse(Result<void> executed) {
+    GODWIT_CO_CHECK(saved_);
     Work& work = installer_.work_.at(key_);
     if (!is_lasting(executed.error())) {
       // Some stores refuse an object with the same error as when they fail altogether.
@@ -299,15 +301,16 @@ class Installer::Pass {
   }
 
   /// Records the locations, and only then has the released spares deleted, so that no step and no
-  /// reader relies on a doomed spare.
+  /// reader relies on a doomed spare. A failed change may have taken effect, so it ends the pass,
+  /// and leaves it to the catalog which of the spares are deleted.
   Task<void> save(std::span<const Location> forgotten = {}) {
     for (Location& body : state_.bodies) body.set_is_pending(!is_settled());
-    GODWIT_CO_CHECK(co_await parts_.catalog.relocate(context_, state_.bodies, forgotten));
+    if (saved_) saved_ = co_await parts_.catalog.relocate(context_, state_.bodies, forgotten);
     for (const Location& body : std::exchange(released_, {})) {
       if (body.has_spare_object()) parts_.bodies.discard(body.spare_object());
       parts_.bodies.evict(body.id());
     }
-    co_return Result<void>();
+    co_return saved_;
   }
 
   Task<void> take_checksums_from_others(format::Body& content) {
@@ -536,6 +539,7 @@ class Installer::Pass {
                                  !content->block_checksums().empty();
         Result<void> filled = fail(disputed_damage().at(location_of(parts_.store, "get", key_)));
         if (!is_disputed) filled = co_await fill(*body);
+        GODWIT_CO_CHECK(saved_);
         parts_.failures.report({"repair an object", parts_.store.identity().url}, filled);
         body->set_is_damaged(!filled && has_place(*body));
         if (!filled) continue;
@@ -561,18 +565,11 @@ class Installer::Pass {
       parts_.bodies.discard(name, installer_.record_failure(written.error()));
       co_return fail(std::move(written).error());
     }
-    const Location before = body;
     release(body);
     body.set_spare_object(name);
     body.clear_is_held();
     const Result<void> saved = co_await save();
-    if (saved) {
-      parts_.bodies.mark_recorded(name);
-    } else {  // The pass may continue, and must then not record a spare that is being deleted.
-      parts_.bodies.discard(name);
-      released_.pop_back();
-      body = before;
-    }
+    saved ? parts_.bodies.mark_recorded(name) : parts_.bodies.discard(name);
     co_return saved;
   }
 
@@ -730,6 +727,7 @@ class Installer::Pass {
   std::set<std::string> tried_;         ///< the IDs of the damaged bodies whose repair has begun
   std::set<std::string> pinned_;        ///< the IDs of the obsolete bodies that count as kept
   std::vector<Location> released_;      ///< with the spares that the next `save` gives up
+  Result<void> saved_;                  ///< the result of the last `save`
 };
 
 Task<MonoTime> Installer::run_pass(const Context& context, const std::string& key,

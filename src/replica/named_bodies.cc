@@ -1,5 +1,7 @@
 #include "replica/named_bodies.h"
 
+#include <set>
+
 namespace godwit::log {
 namespace {
 
@@ -99,11 +101,15 @@ const StagedBody* NamedBodies::find_staged(const std::string& id) const {
 Task<bool> NamedBodies::may_revive(const Context& context,
                                    std::span<const Committed* const> pieces) {
   std::vector<std::string> ids;
+  std::set<std::string> restaged;
   for (const Committed* const piece : pieces) {
     const bool is_received = piece->entry.is_received();
     for (const format::Row& row : piece->entry.rows()) {
       const bool is_unstaged = is_received ? row.is_body_optional() : row.table() == format::REVIEW;
-      if (is_unstaged && row.has_body()) ids.push_back(row.body().id());
+      const StagedBody* const staged = find_staged(row.body().id());
+      const bool is_restaged = staged != nullptr && !staged->is_new;
+      if (is_restaged) restaged.insert(row.body().id());
+      if ((is_unstaged || is_restaged) && row.has_body()) ids.push_back(row.body().id());
     }
     if (!is_received) continue;
     visit_ids(piece->entry, [&](const std::string& id) {
@@ -113,10 +119,11 @@ Task<bool> NamedBodies::may_revive(const Context& context,
     });
   }
   if (ids.empty()) co_return false;
-  co_return co_await catalog_.read(context, [&ids](const CatalogRows& rows) -> Result<bool> {
+  co_return co_await catalog_.read(context, [&](const CatalogRows& rows) -> Result<bool> {
     for (const std::string& id : ids) {
       GODWIT_TRY(const auto body, rows.locate(id));
-      if (body && body->role() == format::Location::OBSOLETE) return true;
+      if (body && (body->role() == format::Location::OBSOLETE || restaged.contains(id)))
+        return true;
     }
     return false;
   });

@@ -42,7 +42,8 @@ class NamedBodies {
   [[nodiscard]] const StagedBody* find_staged(const std::string& id) const;
 
   /// Returns true if `pieces` give a role to an obsolete body, which the installer may be
-  /// releasing. That happens after a body's first copy has failed, and for a review item.
+  /// releasing, or a second copy to a known body. That happens after a body's first copy has
+  /// failed, for a review item, and after concurrent merges.
   [[nodiscard]] Task<bool> may_revive(const Context& context,
                                       std::span<const Committed* const> pieces);
   /// Sets the places of the staged bodies in `piece`, which is about to be applied.

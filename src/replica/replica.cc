@@ -199,7 +199,8 @@ Task<void> Replica::assemble(const Context& context, const OpenedLog& log) {
       world_,
       Importer::Parts{store, catalog_, *journal_, *sequencer_, *installer_, resources_.others},
       Importer::Options{marker_.group, options_.store, options_.installer.has_other_writers,
-                        options_.installer.submits_changes, options_.on_delete});
+                        options_.installer.submits_changes, options_.on_delete,
+                        options_.is_bucket});
   checkpointer_.emplace(
       world_,
       Checkpointer::Parts{objects_, *run_, catalog_, *bodies_, *journal_, resources_.failures}, log,
@@ -588,8 +589,10 @@ Task<void> Replica::close(const Context& context) {
   co_await resign();
   co_await loops_.join();
   const Duration late = installer_->late_until() - world_.mono_now();
-  // Only this catalog may know the names that a late request can still write.
-  if (late > Duration()) std::ignore = request_scan();  // `close` returns any error.
+  // Only this process may know the names that a late request can still write, and the spares that
+  // await their deletion.
+  if (late > Duration() || bodies_->next_deletion() != kNoDeadline)
+    std::ignore = request_scan();  // `close` returns any error.
   const WallTime late_until = late > Duration() ? world_.wall_now() + late : WallTime();
   const Result<void> closed = co_await run_->close(late_until);
   co_return finished ? closed : finished;

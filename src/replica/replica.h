@@ -35,6 +35,7 @@ struct ReplicaOptions {
   Decision amend = {};                   ///< see Sequencer::Options
   /// If not empty, another program has given the group this name, and may have named the stores.
   std::string stored_group = {};
+  Importer::BucketTest is_bucket = {};  ///< see Importer::Options
 };
 
 /// Selects the row to read. Must be pure: it may run twice, on any thread.

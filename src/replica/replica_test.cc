@@ -75,6 +75,39 @@ TEST_F(ReplicaTest, a_failing_catalog_loses_no_version) {
     EXPECT_EQ(finish(node.versions(fmt::format("k{}", i))), Versions({"new", kLarge + "old"})) << i;
 }
 
+TEST_F(ReplicaTest, a_body_that_is_staged_twice_keeps_one_spare) {
+  Node& node = start();
+  const Metadata none;
+  const Destination to{"k", none, node.replica->new_id("k"), /*is_current=*/false};
+  for (int merge = 0; merge < 2; ++merge) {
+    transfer::PrefetchedBody bytes{.begun = kLarge + "old", .is_whole = true};
+    std::vector<StagedBody> bodies;
+    bodies.push_back(finish(node.replica->stage(context, to, bytes)).value());
+    bodies.front().is_new = false;
+    format::Row row;
+    row.set_table(format::VERSION);
+    row.set_key("k");
+    row.set_subkey("1");
+    *row.mutable_body() = bodies.front().body;
+    const auto decision = [&row](Draft& draft) {
+      draft.put(row);
+      return Result<void>();
+    };
+    ASSERT_TRUE(finish(node.replica->write(context, decision, std::move(bodies))));
+    ASSERT_TRUE(finish(context.sleep(5s)));
+  }
+  EXPECT_EQ(objects(kSpareKeys).size(), 1);
+  EXPECT_EQ(finish(node.versions("k")), Versions({"", kLarge + "old"}));
+}
+
+TEST_F(ReplicaTest, a_hasty_close_leaves_its_undeleted_spares_to_the_next_process) {
+  Node& first = start();
+  write(first, "k", Verb::put, kLarge + "old");
+  first.replica->installer().discard(std::string(kSpareKeys) + "0-0", world.mono_now() + 1h);
+  ASSERT_TRUE(finish(close(first)));
+  EXPECT_TRUE(start().replica->is_scan_due());
+}
+
 TEST_F(ReplicaTest, the_object_of_another_program_is_archived_before_its_name_is_used) {
   options.installer.has_other_writers = true;
   Node& first = start();

@@ -124,14 +124,11 @@ def buckets_of(s3):
 
 @pytest.mark.quick
 @pytest.mark.sharded
-def test_an_empty_folder_is_no_bucket_but_can_become_one(gateway):
+def test_an_empty_folder_of_the_first_start_is_a_bucket(gateway):
     for path in ("dir/traces", "dir/nested/x", "dir/temporary", "dir/no bucket", "dir2/in-a-target"):
         (gateway.home / path).mkdir(parents=True)
     (gateway.home / "dir/link").symlink_to("traces")
     s3 = gateway.start(**OPTIONS).s3
-    assert buckets_of(s3) == []
-    for name in ("nested", "temporary", "traces"):
-        s3.create_bucket(Bucket=name)
     assert buckets_of(s3) == ["nested", "temporary", "traces"]
     s3.put_object(Bucket="traces", Key="events/1.json", Body=b"{}")
     installed(gateway.home / "dir2/traces/events/1.json", b"{}")
@@ -148,6 +145,7 @@ def test_an_empty_folder_is_no_bucket_but_can_become_one(gateway):
 def test_deleting_a_bucket_keeps_the_folders_of_other_programs(gateway, topology):
     del gateway.stores["rocks"]
     s3 = gateway.start(topology=topology, **OPTIONS).s3
+    assert buckets_of(s3) == []
     theirs = [gateway.home / store / "project/theirs" for store in gateway.stores]
     for folder in theirs:
         folder.mkdir(parents=True)
@@ -179,9 +177,10 @@ def test_another_node_creates_a_bucket_in_an_empty_folder_of_the_primary(make_da
     regions, port = Regions(make_daemon), reserve_port()
     regions.extra["nyc3"] = f'[s3]\nlisten = "127.0.0.1:{port}"\nnew_buckets_in = "documents"\n{KEY_SECTION}'
     regions.start()
-    (regions["sgp1"].home / "sgp1-documents/traces").mkdir()
     s3 = client_of(f"http://127.0.0.1:{port}")
-    # A folder without an object is no bucket, but can become one.
+    assert buckets_of(s3) == []
+    (regions["sgp1"].home / "sgp1-documents/traces").mkdir()
+    # A later folder without an object is no bucket, but can become one.
     assert buckets_of(s3) == []
     s3.create_bucket(Bucket="traces")
     assert buckets_of(s3) == ["traces"]

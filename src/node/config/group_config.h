@@ -16,6 +16,7 @@ struct GroupConfig : GroupSettings {
   /// The name of the store that is the primary initially and after a failback. Empty in a topology
   /// without a primary.
   std::string configured_primary;
+  bool has_buckets = false;  ///< Each top-level folder is a bucket of the S3 gateway.
 
   /// Returns the entry of `store`, or null if there is none.
   [[nodiscard]] const StoreConfig* find_store(std::string_view store) const;

@@ -4,6 +4,7 @@
 
 #include "kv/patience.h"
 #include "node/core/stored_group.h"
+#include "objects/protocol/config.h"
 #include "objects/public_access.h"
 #include "store/apart.h"
 
@@ -116,6 +117,9 @@ log::MemberOptions member_options_of(const GroupConfig& config, const StoreConfi
                           config.conflict_resolution != ConflictPolicy::primary_wins;
   const bool submits_changes =
       has_policy || (config.detection.others_write && store.name == config.configured_primary);
+  const auto is_bucket = [](std::string_view name) {
+    return objects::check_bucket_name(name).has_value();
+  };
   return {
       .replica = {.group = config.name,
                   .store = store.name,
@@ -125,7 +129,8 @@ log::MemberOptions member_options_of(const GroupConfig& config, const StoreConfi
                                     submits_changes && config.topology == Topology::primary_replica,
                                 .retries = std::make_shared<log::InstallRetries>(
                                     store.max_retry_attempts, store.retry_delay,
-                                    store.max_retry_delay)}},
+                                    store.max_retry_delay)},
+                  .is_bucket = config.has_buckets ? is_bucket : log::Importer::BucketTest()},
       .is_read_replica = store.is_read_replica,
       .priority = store.priority,
       .workers = store.workers,

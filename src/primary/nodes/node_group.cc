@@ -197,13 +197,10 @@ class NodeGroup::Pages final : public Listing {
 
 std::unique_ptr<Listing> NodeGroup::list(const ListOptions& range, const ReadOptions& options) {
   if (!options.from.empty()) return own_.list(range, options);
-  // No folder is a part of the log, and no key sorts before itself.
-  const bool is_empty = range.depth == Depth::directories;
-  return std::make_unique<Pages>(
-      *this,
-      ListCall{is_empty ? std::string(replica::kInternalKeys) : range.prefix, range.start_after,
-               range.end_before, range.depth == Depth::level, range.page_size},
-      may_be_local(range.prefix, options));
+  return std::make_unique<Pages>(*this,
+                                 ListCall{range.prefix, range.start_after, range.end_before,
+                                          range.depth == Depth::level, range.page_size},
+                                 may_be_local(range.prefix, options));
 }
 
 Task<ListPage> NodeGroup::list_here(const Context& context, const ListCall& call,

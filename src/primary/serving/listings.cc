@@ -119,9 +119,7 @@ class RowListing final : public Listing {
     if (source->replica() == nullptr) co_return fail(Code::unavailable, "the store is not open");
     Replica& replica = *source->replica();
     GODWIT_CO_CHECK(replica.check_readable());
-    // A folder without an object is no part of the log.
-    if (range_.depth == Depth::directories || !replica::kind_of(range_.prefix).is_addressable)
-      co_return Page();
+    if (!replica::kind_of(range_.prefix).is_addressable) co_return Page();
     const format::Table table = table_of(range_.prefix);
     const bool is_history = range_.prefix.starts_with(kHistoryKeys);
     std::string_view keys =

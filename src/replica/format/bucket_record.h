@@ -37,9 +37,4 @@ inline constexpr const char* kPointerField = "points_to";
 /// Returns the error, precondition_failed, for DeleteBucket::must_lack_settings.
 [[nodiscard]] std::unexpected<Error> bucket_has_settings();
 
-/// Why a bucket without objects cannot be deleted. Deleting the object "NAME/" removes only an
-/// empty directory, and a directory that remains is still a bucket.
-inline constexpr const char* kDirectoryRemains =
-    "the bucket's directory still has entries, such as empty folders or links: remove them there";
-
 }  // namespace godwit::replica

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "replica/bodies.h"
 #include "sim/swarm/dice.h"
 #include "sim/swarm/operation.h"
 #include "sim/swarm/store_faults.h"
@@ -71,9 +72,8 @@ class RottingStore final : public ForwardingStore {
 /// its store has heard of its first copy.
 bool may_rot(const ListEntry& object) {
   const std::string& key = object.key;
-  const bool is_body =
-      !key.starts_with(kOwnKeys) || key.contains("/versions/") || key.contains("/parts/");
-  return is_body && object.size > 0 && !key.contains("/system/") && !key.contains(kExisting);
+  const bool is_body = !key.starts_with(kOwnKeys) || key.starts_with(log::kSpareKeys);
+  return is_body && object.size > 0 && !key.contains(kExisting);
 }
 
 /// Prefers the first primary, which serves most reads.
@@ -124,10 +124,30 @@ asio::awaitable<bool> BitRot::has_good_copy(const ListEntry& object) {
   if (plan_.has(Ingredient::refusals) && object.key.contains(kRefusedPrefix) &&
       RefusalRule::draw(plan_).calls == RefusalRule::Calls::reads)
     co_return false;
+  if (object.key.starts_with(log::kSpareKeys)) co_return co_await has_other_spare(object);
   for (const std::string& name : cluster_.options().stores) {
     if (name == victim_) continue;
     const Result<ObjectInfo> copy = co_await cluster_.store(name).head(context_, object.key);
     if (copy && copy->etag == object.etag) co_return true;
+  }
+  co_return false;
+}
+
+/// The name of a spare hides its key, which might be refused or another program's.
+asio::awaitable<bool> BitRot::has_other_spare(const ListEntry& spare) {
+  if (plan_.has(Ingredient::refusals) || plan_.has(Ingredient::prefilled) ||
+      plan_.has(Ingredient::direct_writer))
+    co_return false;
+  const auto has_same_body = [id = spare.key.substr(spare.key.rfind('-'))](const ListEntry& other) {
+    return other.key.ends_with(id);
+  };
+  for (const std::string& name : cluster_.options().stores) {
+    if (name == victim_) continue;
+    const auto spares = cluster_.store(name).list({.prefix = std::string(log::kSpareKeys)});
+    if (std::ranges::any_of((co_await spares->next(context_)).value(), has_same_body)) {
+      context_.world().mark("a bit of a spare flips");
+      co_return true;
+    }
   }
   co_return false;
 }

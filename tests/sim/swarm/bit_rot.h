@@ -39,6 +39,7 @@ class BitRot {
 
  private:
   [[nodiscard]] asio::awaitable<bool> has_good_copy(const ListEntry& object);
+  [[nodiscard]] asio::awaitable<bool> has_other_spare(const ListEntry& spare);
 
   const Context context_;
   const Plan& plan_;

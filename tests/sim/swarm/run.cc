@@ -137,10 +137,6 @@ std::string problem_in(const Plan& plan, const GroupStatus& status, const std::s
   return "";
 }
 
-bool has_doubts(const Cluster::Node& node) {
-  return node.is_up && node.replicas().status().in_doubt > 0;
-}
-
 bool pauses_writes(const Cluster::Node& node) {
   return node.is_up && node.replicas().status().writes_paused_until;
 }
@@ -394,10 +390,10 @@ class Run {
     // A log that was deleted must first be rewritten.
     if (dice.chance(40) && loses_data_dir && !amnesia_.has_struck())
       co_await nemesis_.replace_process();
-    co_await stores_.until_settled();
+    co_await (nemesis_.crashes() > 0 ? stores_.until_settled() : stores_.until_tidy());
     // Only a scan finds a body that a dead process has staged under its key's name.
     co_await outsider_.scan();
-    co_await stores_.until_settled();
+    co_await stores_.until_tidy();
     // A snapshot is the state after a crash.
     const std::size_t crashes = nemesis_.crashes() + (has_restored_store() ? 1 : 0);
     if (auto violation = co_await stores_.check_spares(crashes))

@@ -22,6 +22,10 @@ std::string without_hostile_suffix(const std::string& key) {
 
 }  // namespace
 
+bool has_doubts(const sim::Cluster::Node& node) {
+  return node.is_up && node.replicas().status().in_doubt > 0;
+}
+
 sim::LogTuning draw_tuning(const Plan& plan) {
   Dice dice(plan.seed, "tuning");
   const Bytes unusual = dice.chance(50) ? 0 : 64 * kKiB;
@@ -32,6 +36,21 @@ sim::LogTuning draw_tuning(const Plan& plan) {
 
 asio::awaitable<void> StoreChecks::until_settled() {
   (co_await context_.sleep(2 * cluster_.options().timeouts.late_write_window + 30s)).value();
+}
+
+asio::awaitable<void> StoreChecks::until_tidy() {
+  const bool has_late_writes = plan_.has(Ingredient::late_writes);
+  if (has_late_writes || Dice(plan_.seed, "idle").chance(25)) co_return co_await until_settled();
+  const Context patience =
+      context_.with_timeout(2 * cluster_.options().timeouts.late_write_window + 30s);
+  for (bool is_tidy = false; !is_tidy;) {
+    if (!co_await patience.sleep(10s)) break;
+    is_tidy = std::ranges::none_of(cluster_.nodes(), has_doubts);
+    for (const std::string& name : node().config) {
+      const std::unique_ptr<Store> store = cluster_.view_of(name);
+      is_tidy &= (co_await needless_spares(context_, cluster_.node_of(name), *store)).empty();
+    }
+  }
 }
 
 asio::awaitable<std::optional<Violation>> StoreChecks::check_spares(std::size_t crashes) {

@@ -8,6 +8,9 @@
 
 namespace godwit::swarm {
 
+/// Returns true if `node` reports a key whose plain object a late request can still change.
+[[nodiscard]] bool has_doubts(const sim::Cluster::Node& node);
+
 /// Most runs inline only tiny bodies, and write a checkpoint every few segments.
 [[nodiscard]] sim::LogTuning draw_tuning(const Plan& plan);
 
@@ -21,6 +24,9 @@ class StoreChecks {
 
   /// Waits until all late requests have arrived, and the installer has had time to undo them.
   [[nodiscard]] asio::awaitable<void> until_settled();
+  /// Like `until_settled`, but ends as soon as no store has a doubt or a needless spare. Idle time
+  /// is expensive, so only a quarter of the seeds always wait to the end.
+  [[nodiscard]] asio::awaitable<void> until_tidy();
   /// Checks that rows explain the spare bodies, except for a few per crash.
   [[nodiscard]] asio::awaitable<std::optional<Violation>> check_spares(std::size_t crashes);
   /// Checks that each review item has the key of a client's write that did not succeed.

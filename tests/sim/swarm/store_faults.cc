@@ -62,9 +62,7 @@ class RefusingStore final : public ForwardingStore {
     return {};
   }
   [[nodiscard]] Result<void> check_refused(const char* operation, const std::string& key) const {
-    const bool is_object = !key.starts_with(kOwnKeys) || key.contains("/versions/");
-    if (!is_object || !key.contains(kRefusedPrefix) || world_.mono_now() < MonoTime(rule_.start))
-      return {};
+    if (!key.contains(kRefusedPrefix) || world_.mono_now() < MonoTime(rule_.start)) return {};
     world_.mark(rule_.calls == Calls::reads ? "a store refuses to read an object"
                                             : "a store refuses to write an object");
     const s3::ErrorResponse response{rule_.status,
