@@ -3,9 +3,12 @@
 import asyncio
 import contextlib
 import inspect
+import types
 
 import pytest
 
+from support.ceph import Cluster
+from support.minio import Minio
 from support.python_package import forbid_resource_leaks, use_built_package  # noqa: F401
 from support.relay import Relay
 
@@ -76,8 +79,50 @@ def redirect_region(monkeypatch):
     return redirect
 
 
+@pytest.fixture
+def minio_pair(minio, home, monkeypatch):
+    """Two new MinIO servers, `a` and `b`, with the interface of the fixture `ceph`."""
+    monkeypatch.setenv("AWS_ACCESS_KEY_ID", Minio.ACCESS_KEY)
+    monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", Minio.SECRET_KEY)
+    with contextlib.ExitStack() as stack:
+        second = Minio(home / "second-minio")
+        stack.callback(second.kill)
+        pair = types.SimpleNamespace(a=Cluster(minio.url), b=Cluster(second.url))
+        stack.callback(pair.a.client.close)
+        stack.callback(pair.b.client.close)
+        yield pair
+
+
+# The markers select the CI stage, which a call of getfixturevalue() does not.
+@pytest.fixture(params=[
+    pytest.param("ceph", marks=pytest.mark.ceph),
+    pytest.param("minio_pair", marks=pytest.mark.tools, id="minio"),
+])
+def ceph_or_minio(request):
+    """Runs the test twice: with two Ceph clusters, and with two MinIO servers."""
+    return request.getfixturevalue(request.param)
+
+
+@pytest.fixture
+def s3_pair(ceph):
+    """The servers behind `sgp1` and `nyc3`. A test module may override this fixture."""
+    return ceph
+
+
+@pytest.fixture
+def minio_nodes(minio_pair):
+    """Three single stores on new MinIO buckets, by name."""
+    from godwit.stores import get_store
+
+    servers = {"sgp1": minio_pair.a, "nyc3": minio_pair.b, "fra1": minio_pair.a}
+    return {
+        name: get_store("s3", bucket=server.new_bucket(name), endpoint_url=server.endpoint)
+        for name, server in servers.items()
+    }
+
+
 class Region:
-    """A new bucket in a Ceph cluster. godwit reaches the bucket through the relay `link`."""
+    """A new bucket on an S3 server. godwit reaches the bucket through the relay `link`."""
 
     def __init__(self, cluster, link):
         self.cluster, self.link, self.bucket = cluster, link, cluster.new_bucket("backups")
@@ -106,14 +151,14 @@ class Region:
 
 
 @pytest.fixture
-def sgp1(ceph, redirect_region):
-    with Relay(ceph.a.endpoint) as link:
+def sgp1(s3_pair, redirect_region):
+    with Relay(s3_pair.a.endpoint) as link:
         redirect_region("sgp1", link.endpoint)
-        yield Region(ceph.a, link)
+        yield Region(s3_pair.a, link)
 
 
 @pytest.fixture
-def nyc3(ceph, redirect_region):
-    with Relay(ceph.b.endpoint) as link:
+def nyc3(s3_pair, redirect_region):
+    with Relay(s3_pair.b.endpoint) as link:
         redirect_region("nyc3", link.endpoint)
-        yield Region(ceph.b, link)
+        yield Region(s3_pair.b, link)

@@ -103,8 +103,8 @@ def on_disk(home, key):
     return [read(home / name / key) for name in ("sgp1", "nyc3", "fra1")]
 
 
-def run_program(definition):
-    names = {"nodes": [Node(), Node(), Node()]}
+def run_program(definition, nodes=None):
+    names = {"nodes": nodes or [Node(), Node(), Node()]}
     exec(compile(definition + PROGRAM, "guide", "exec"), names)
     return names
 
@@ -120,6 +120,12 @@ def make_conflict(db, home):
     eventually(lambda: on_disk(home, "k") == ['"from singapore"'] * 3)
     eventually(lambda: len(db.conflicts()) == 1)
     return db.conflicts()[0]
+
+
+def test_guide_program_runs_on_minio(minio_nodes, cleanup):
+    names = run_program(IMPORT, minio_nodes)
+    cleanup.callback(names["db"].close, 0)
+    assert names["values_read"] == run_program(GUIDE)["values_read"]
 
 
 # Custom nodes that have only put() and get().

@@ -82,8 +82,8 @@ def open_db(home, cleanup):
     return open_db
 
 
-def run_program(definition):
-    names = {"nodes": [Node(), Node(), Node()]}
+def run_program(definition, nodes=None):
+    names = {"nodes": nodes or [Node(), Node(), Node()]}
     exec(compile(definition + PROGRAM, "guide", "exec"), names)
     return names
 
@@ -93,6 +93,13 @@ def test_guide_program_gives_the_same_results_with_godwit(cleanup):
     cleanup.callback(ours["db"].close, 0)
     assert ours["acks"] == theirs["acks"]
     assert ours["values_read"] == [record and record.value for record in theirs["values_read"]]
+
+
+def test_guide_program_runs_on_minio(minio_nodes, cleanup):
+    names = run_program(IMPORT, minio_nodes)
+    cleanup.callback(names["db"].close, 0)
+    assert names["acks"] == [True] * 3
+    assert names["values_read"] == ["Grace", "hello", None]
 
 
 # Elements: B1 B13 B14 B15

@@ -1,6 +1,6 @@
 """Runs the snippets of the guide "Cross-Region Replication Architecture".
 
-The snippets use two Ceph clusters, and the tests check their effects directly in the buckets.
+The snippets run on Ceph and on MinIO, and the tests check their effects directly in the buckets.
 """
 
 import ast
@@ -19,7 +19,7 @@ from unittest import mock
 import pytest
 
 from godwit import NetworkError
-from godwit.backup import BackupManager, BackupMetadata, Runbook
+from godwit.backup import BackupManager, BackupMetadata, ReplicationManager, Runbook
 from helpers import logged
 
 # The text of the guide. Only the package name and the bucket names are replaced when it runs.
@@ -235,6 +235,24 @@ async def replicate_with_retry(backup: BackupMetadata):
 """
 SNIPPETS = dict(re.findall(r"^### (.*?)\n\n(.*?)(?=\n### |\Z)", GUIDE, re.MULTILINE | re.DOTALL))
 
+# The guide's only shell snippet.
+VARIABLES = """
+# Primary region
+export PRIMARY_REGION="sgp1"
+export PRIMARY_ENDPOINT="https://sgp1.digitaloceanspaces.com"
+export PRIMARY_BUCKET="genesis-backups-sgp1"
+
+# Secondary region
+export SECONDARY_REGION="nyc3"
+export SECONDARY_ENDPOINT="https://nyc3.digitaloceanspaces.com"
+export SECONDARY_BUCKET="genesis-backups-nyc3"
+
+# Replication settings
+export REPLICATION_MAX_WORKERS="5"
+export REPLICATION_LAG_THRESHOLD="300"
+export REPLICATION_RETRY_MAX="3"
+"""
+
 
 class Guide:
     """Runs snippets in the shared namespace `names`, and collects their output."""
@@ -285,6 +303,11 @@ class Guide:
 
 
 @pytest.fixture
+def s3_pair(ceph_or_minio):
+    return ceph_or_minio
+
+
+@pytest.fixture
 def guide(home, sgp1, nyc3, monkeypatch):
     monkeypatch.setenv("DO_SPACES_KEY", sgp1.cluster.access_key)
     monkeypatch.setenv("DO_SPACES_SECRET", sgp1.cluster.secret_key)
@@ -307,6 +330,21 @@ async def test_all_snippets_run_in_order(guide, caplog):
     for heading in list(SNIPPETS)[1:]:  # The fixture has run the first snippet.
         await guide.run(heading)
     assert "a queued placeholder does not name a backup" in logged(caplog)[0]
+
+
+async def test_variables_configure_both_regions(sgp1, nyc3, home, monkeypatch):
+    buckets = {"genesis-backups-sgp1": sgp1.bucket, "genesis-backups-nyc3": nyc3.bucket}
+    for name, value in re.findall(r'^export (\w+)="(.*)"$', VARIABLES, re.MULTILINE):
+        monkeypatch.setenv(name, buckets.get(value, value))
+    (home / "orders.db").write_bytes(b"all orders")
+    manager = ReplicationManager()
+    await manager.start()
+    try:
+        backup = await BackupManager(manager.primary_client).create_backup(home / "orders.db")
+        await (await manager.replicate_backup(backup)).wait()
+    finally:
+        await manager.stop(0)
+    assert sgp1.backups() == nyc3.backups() == {backup.key: b"all orders"}
 
 
 # Elements: C7 C8 C9

@@ -270,11 +270,11 @@ PAGE = [
 class Page:
     """Runs the snippets in the shared namespace `names`, as a reader of the page would."""
 
-    def __init__(self, home, cleanup):
-        self.home, self.cleanup = home, cleanup
+    def __init__(self, home, cleanup, new_store):
+        self.home, self.cleanup, self.new_store = home, cleanup, new_store
         self.replacements = {"truthound": "godwit"}
         stores = ("replica_store", "read_store_1", "read_store_2", "dr_store")
-        self.names = {name: get_store("filesystem", path=f"{home}/{name}") for name in stores}
+        self.names = {name: new_store(name) for name in stores}
 
     def run_up_to(self, last):
         """Runs all snippets up to and including `last`, and returns the resulting config."""
@@ -286,21 +286,41 @@ class Page:
 
     def open(self, config, primary=None):
         store = ReplicatedStore(
-            primary or f"{self.home}/primary", config, data_dir=f"{self.home}/state"
+            primary or self.new_store("primary"), config, data_dir=f"{self.home}/state"
         )
         self.cleanup.callback(store.close, 0)
         return store
 
 
 @pytest.fixture
-def page(home, cleanup):
-    return Page(home, cleanup)
+def new_store(request, directory):
+    """Returns a function that opens a new store: a directory, or a bucket with `also_on_minio`."""
+    if getattr(request, "param", "directory") == "directory":
+        return directory
+    servers = request.getfixturevalue("minio_pair")
+
+    def new_bucket(name):
+        server = servers.a if name == "primary" else servers.b
+        return get_store("s3", bucket=server.new_bucket(), endpoint_url=server.endpoint)
+
+    return new_bucket
+
+
+also_on_minio = pytest.mark.parametrize(
+    "new_store", ["directory", pytest.param("minio", marks=pytest.mark.tools)], indirect=True
+)
 
 
 @pytest.fixture
-def clusters(ceph, redirect_region):
-    """Maps the page's three regions to the two Ceph clusters."""
-    clusters = {"us-east-1": ceph.a, "us-west-2": ceph.b, "eu-west-1": ceph.a}
+def page(home, new_store, cleanup):
+    return Page(home, cleanup, new_store)
+
+
+@pytest.fixture
+def clusters(ceph_or_minio, redirect_region):
+    """Maps the page's three regions to two S3 servers."""
+    a, b = ceph_or_minio.a, ceph_or_minio.b
+    clusters = {"us-east-1": a, "us-west-2": b, "eu-west-1": a}
     for region, cluster in clusters.items():
         redirect_region(region, cluster.endpoint)
     return clusters
@@ -323,6 +343,7 @@ def check_replication(store):
     assert store.get("run-4") == {"run_id": "run-4", "passed": True}
 
 
+@also_on_minio
 def test_all_snippets_run(page):
     page.run_up_to(PAGE[-1])
 
@@ -344,16 +365,26 @@ def test_metrics_report_what_was_recorded(page):
     assert page.names["metrics_dict"] == expected
 
 
+@also_on_minio
+def test_configuration_replicates_to_a_target_that_was_marked_and_resumed(page):
+    config = page.run_up_to(CONFIGURATION)
+    config.targets = [page.names["target"]]  # The snippet has the placeholder `[...]`.
+    check_replication(page.open(config))
+
+
+@also_on_minio
 def test_read_replicas_receive_every_write(page):
     check_replication(page.open(page.run_up_to(READ_SCALING)))
 
 
+@also_on_minio
 def test_sync_write_is_at_the_recovery_site_when_it_returns(page):
     store = page.open(page.run_up_to(DISASTER_RECOVERY))
     store.save({"run_id": "first"})
     assert page.names["dr_store"].exists("first")
 
 
+@also_on_minio
 def test_monitoring_detects_a_lagging_target(page):
     config = page.run_up_to(READ_SCALING)
     config.max_replication_lag_ms = 50
@@ -365,7 +396,7 @@ def test_monitoring_detects_a_lagging_target(page):
         assert config.targets[0].health == page.names["ReplicaHealth"].DEGRADED
 
 
-def test_quick_start(page, clusters):
+def test_quick_start(clusters, page):
     replica_bucket = clusters["us-west-2"].new_bucket()
     clusters["eu-west-1"].client.create_bucket(Bucket=replica_bucket)
     page.replacements["primary-bucket"] = clusters["us-east-1"].new_bucket()
@@ -377,7 +408,7 @@ def test_quick_start(page, clusters):
         assert json.loads(body) == {"run_id": "run-1", "passed": False}
 
 
-def test_high_availability(page, clusters):
+def test_high_availability(clusters, page):
     page.replacements["bucket-west"] = clusters["us-west-2"].new_bucket()
     page.replacements["bucket-eu"] = clusters["eu-west-1"].new_bucket()
     primary = get_store("s3", bucket=clusters["us-east-1"].new_bucket(), region="us-east-1")

@@ -304,7 +304,8 @@ std::string group_view(const ServiceJson& group) {
           failover_loss_text(group) + node_versions_text(group) + scrubs_text(group) +
           left_out_text(group);
   if (const auto in_doubt = count_of(group, "in_doubt"); in_doubt > 0) {
-    text += fmt::format("  {} in-doubt writes are being resolved\n", in_doubt);
+    text += fmt::format("  rechecking the plain objects of {} after a crash or a failed request\n",
+                        counted(in_doubt, "key"));
   }
   if (const auto written = count_of(group, "being_written"); written > 0) {
     text +=

@@ -204,7 +204,7 @@ Task<void> MeshSet::await_complete(const Context& context, const MeshStore& stor
   const auto is_decided = [&store] { return store.is_complete || !store.is_available(); };
   std::ignore =
       co_await changed_.wait_until(context.with_timeout(store.options().check_timeout), is_decided);
-  GODWIT_CO_CHECK(context.check());
+  if (context.cancel().cancelled()) co_return context.check();
   co_return store.check_complete();
 }
 

@@ -439,7 +439,8 @@ Result<void> MeshStore::check_session() const {
 Result<void> MeshStore::check_complete() const {
   if (is_complete) return {};
   return fail(Error(Code::unavailable, fmt::format("store '{}' is in initial sync", name()))
-                  .with(Retry::later));
+                  .with(Retry::later)
+                  .with_hint("a new or restored store needs another running node"));
 }
 
 const Error* MeshStore::fault() const {

@@ -16,9 +16,14 @@ DASHBOARD = ROOT / "packaging/grafana/godwit.json"
 
 
 @pytest.fixture
-def daemon(daemon):
-    """A running daemon that has replicated 20 objects."""
-    daemon.configure(api='metrics_alias = "genesis_replication_"\n').start()
+def daemon(daemon, request):
+    """A running daemon that has replicated 20 objects. The parameter "minio" replaces its directories."""
+    stores, credentials = None, None
+    if getattr(request, "param", None) == "minio":
+        minio = request.getfixturevalue("minio")
+        stores = {name: f"s3://{minio.BUCKET}/{name}/?endpoint={minio.url}" for name in "abc"}
+        credentials = {"AWS_ACCESS_KEY_ID": minio.ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": minio.SECRET_KEY}
+    daemon.configure(stores=stores, api='metrics_alias = "genesis_replication_"\n').start(env=credentials)
     for i in range(20):
         daemon.put(f"k{i}", b"x" * 1000)
     return daemon.wait_settled()
@@ -75,6 +80,7 @@ def test_rules_and_dashboard_use_only_existing_series(daemon):
 
 
 @pytest.mark.tools
+@pytest.mark.parametrize("daemon", ["directories", "minio"], indirect=True)
 def test_prometheus_evaluates_the_queries_of_the_guide(daemon, query):
     eventually(lambda: query("avg(genesis_replication_lag_seconds)") == [0])
     for i in range(30):

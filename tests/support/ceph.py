@@ -4,7 +4,7 @@ import uuid
 
 
 class Cluster:
-    """One Ceph cluster: its S3 `endpoint`, its credentials and a boto3 `client`."""
+    """A Ceph cluster or other S3 server: its `endpoint`, its credentials and a boto3 `client`."""
 
     def __init__(self, endpoint):
         import boto3  # Imported late: it is slow, and most tests do not need it.
@@ -15,6 +15,7 @@ class Cluster:
         self.secret_key = os.environ["AWS_SECRET_ACCESS_KEY"]
         self.client = boto3.client(
             "s3", endpoint_url=endpoint, region_name="us-east-1",
+            aws_access_key_id=self.access_key, aws_secret_access_key=self.secret_key,
             config=botocore.config.Config(s3={"addressing_style": "path"}, proxies={}))
 
     def new_bucket(self, prefix="test"):

@@ -257,12 +257,13 @@ void check_versions(const GroupFacts& group, CheckList& checks) {
 void check_in_doubt(const GroupFacts& group, CheckList& checks) {
   if (group.status.in_doubt == 0)
     return checks.pass("in_doubt", "the outcome of every write is known");
-  checks.flag({.id = "in_doubt",
-               .severity = Severity::warning,
-               .what = fmt::format("{} writes are in doubt (no response from the store)",
-                                   group.status.in_doubt),
-               .why = "the store may still apply them",
-               .todo = "check that the store is reachable: godwit status " + checks.group()});
+  checks.flag(
+      {.id = "in_doubt",
+       .severity = Severity::warning,
+       .what = fmt::format("{} keys are in doubt, after a crash or a request without a response",
+                           group.status.in_doubt),
+       .why = "the store may still apply them",
+       .todo = "check that the store is reachable: godwit status " + checks.group()});
 }
 
 void check_group(const NodeFacts& node, const GroupFacts& group,

@@ -151,7 +151,10 @@ Task<void> RecordFolder::wait_until_loaded() {
   // Do not keep the client waiting for a store that only an operator can repair.
   const Result<void> refreshed = co_await refresh();
   if (!refreshed && refreshed.error().reason() == Reason::metadata_lost) co_return refreshed;
-  co_return co_await loaded_.wait_until(context, has_copy);
+  // A client that gives up first, usually after a minute, never learns the cause.
+  const Result<void> loaded =
+      co_await loaded_.wait_until(context.with_timeout(4 * kListTimeout), has_copy);
+  co_return loaded || refreshed ? loaded : refreshed;
 }
 
 Task<RecordFolder::Current> RecordFolder::read(const std::string& name) const {
