@@ -30,9 +30,7 @@ struct Capabilities {
   bool list_from_anywhere = false;  ///< a listing can start at any key without scanning up to it
   /// No write can take effect after the process that issued it has exited.
   bool no_late_writes = false;
-  bool keeps_modified = false;  ///< `put` natively preserves the source's modification time
-  /// `copy_part` may refer to an object below `.godwit/parts/` instead of copying its data.
-  bool shares_parts = false;
+  bool keeps_modified = false;   ///< `put` natively preserves the source's modification time
   bool has_directories = false;  ///< a folder can exist without any object; see Depth
   bool appends = false;          ///< see `PutOptions::append_at`
 

@@ -88,7 +88,7 @@ MUTANTS = [
     ("not_atomic", TREE, "  if (staged.path.empty()) {\n    Result<void> linked",
      "  if (BUG && on_existing == OnExisting::replace) (void)disk_.remove_file(to);\n"
      "  if (staged.path.empty()) {\n    Result<void> linked"),
-    ("put_claims_to_be_synced", TREE, ".synced = staged.synced,", ".synced = BUG || staged.synced,"),
+    ("put_claims_to_be_synced", TREE, ".synced = staged.synced};\n  if (worth_keeping", ".synced = BUG || staged.synced};\n  if (worth_keeping"),
     ("put_claims_to_be_synced", TREE, "staged.synced};\n  if (!worth_keeping", "BUG || staged.synced};\n  if (!worth_keeping"),
     ("sidecar_forgotten_at_once", TREE, "tree.options().fsync != Fsync::batch ||", "BUG || tree.options().fsync != Fsync::batch ||"),
     ("time_not_kept", TREE, "if (options.modified) GODWIT_CHECK(staged.file->set_modified(",

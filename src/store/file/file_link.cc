@@ -38,7 +38,6 @@ Result<bool> find_names(const Tree& tree, File& file, const std::string& key, Li
   }
   std::uint64_t known = 1 + source.others.size();
   if (is_linked) ++known;
-  if (tree.packs().contains(stat)) ++known;
   source.has_unknown_names = stat.links != known;
   return is_linked;
 }

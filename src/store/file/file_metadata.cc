@@ -26,7 +26,6 @@ constexpr unsigned kFirstField = 2;  // bit position of kFields[0]
 constexpr const auto& kFields = kMetadataTextFields;
 /// The ETag and all values of the user metadata are hexadecimal, and are stored as bytes.
 constexpr std::uint64_t kHexadecimal = std::uint64_t{1} << 13U;  // leaves room for more fields
-constexpr std::uint64_t kPacked = std::uint64_t{1} << 20U;
 
 /// The metadata names under which replicated objects store their IDs. Each is stored as a single
 /// byte, its index, so that most metadata fits in the inode.
@@ -93,7 +92,6 @@ void restore_hex(Record& record) {
 std::uint64_t contents_of(const Record& record) {
   std::uint64_t contents = record.synced ? kSynced : 0;
   if (!record.content_etag.empty()) contents |= kContentEtag;
-  if (record.packed_at) contents |= kPacked;
   for (std::size_t i = 0; i < kFields.size(); ++i) {
     if (!(record.metadata.*kFields[i]).empty()) contents |= std::uint64_t{1} << (kFirstField + i);
   }
@@ -103,8 +101,7 @@ std::uint64_t contents_of(const Record& record) {
 }  // namespace
 
 bool worth_keeping(const Record& record) {
-  return !(record.metadata == Metadata{}) || !record.content_etag.empty() || record.synced ||
-         record.packed_at;
+  return !(record.metadata == Metadata{}) || !record.content_etag.empty() || record.synced;
 }
 
 std::string encode(const Record& original) {
@@ -122,7 +119,6 @@ std::string encode(const Record& original) {
   }
   pack_names(packer, record.metadata.user);
   pack_names(packer, record.metadata.tags);
-  if (record.packed_at) packer.add(*record.packed_at);
   return packer.take();
 }
 
@@ -140,7 +136,6 @@ std::optional<Record> decode(const std::string& packed) {
   }
   record.metadata.user = unpack_names(from);
   record.metadata.tags = unpack_names(from);
-  if ((contents & kPacked) != 0) record.packed_at = from.number();
   if (!from.is_complete()) return std::nullopt;
   if ((contents & kHexadecimal) != 0) restore_hex(record);
   return record;

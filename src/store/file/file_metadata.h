@@ -19,8 +19,6 @@ struct Record {
   WallTime modified{};
   /// True if the file was fsynced before it got its name, so a power loss cannot have damaged it.
   bool synced = false;
-  /// If set, the file is one hole, and its data is at this offset of a pack (file_packs.h).
-  std::optional<Bytes> packed_at = {};
 };
 
 /// The attribute of a file that has, or had, several names (file_link.h). Holds encoded records.

@@ -61,15 +61,6 @@ Task<PartInfo> FileMultipart::receive_part(const Context& context, const UploadI
 
 Task<PartInfo> FileMultipart::copy_part(const Context& context, const UploadId& upload,
                                         PartPosition position, const CopySource& source) {
-  if (&source.store->driver() == &store_ && !Packs::name_for(source.key).empty() && !source.range &&
-      source.if_match.empty() && position.offset == PartPosition::kAnyOffset) {
-    auto work = [upload, position, key = source.key](Uploads& uploads) {
-      return uploads.share_part(upload, position.number, key);
-    };
-    GODWIT_CO_TRY(std::optional<PartInfo> shared,
-                  co_await run(context, change_of_upload(upload), "copy part", upload.key, work));
-    if (shared) co_return *std::move(shared);
-  }
   co_return co_await put_copied_part(context, *this, upload, position, source);
 }
 

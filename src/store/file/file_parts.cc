@@ -24,7 +24,6 @@ void take_line(std::string_view line, Bytes at, PartList& list) {
   }
   if (words.size() > 3) part.md5 = words[3];
   if (words.size() > 4 && !parse_integer_into(words[4], part.own_file)) return;
-  if (words.size() > 5) part.source = words[5];
   if (part.number == 0) {
     list.stride = part.size;
   } else {
@@ -51,8 +50,6 @@ PartList PartList::parse(std::string_view text) {
 
 std::string PartList::line_of(const PartFile& part) {
   std::string line = fmt::format("{} {} {}", part.number, part.offset, part.size);
-  if (!part.source.empty())
-    return fmt::format("{} {} 0 {}{}", line, part.md5, part.source, kLineEnd);
   if (!part.md5.empty() || part.own_file != 0) line += " " + part.md5;
   if (part.own_file != 0) line += fmt::format(" {}", part.own_file);
   return line.append(kLineEnd);

@@ -22,16 +22,14 @@ struct PartFile {
   std::string md5 = {};  ///< empty if not computed
   Bytes own_file = 0;    ///< number of the part's own file; 0 if in the shared data file
   Bytes line = 0;        ///< offset of the part's line in the upload's log; identifies the attempt
-  std::string source = {};  ///< if set, the data is that of this object in a pack (file_packs.h)
 
   [[nodiscard]] PartInfo info() const;
-  [[nodiscard]] bool is_in_data() const { return own_file == 0 && source.empty(); }
+  [[nodiscard]] bool is_in_data() const { return own_file == 0; }
 };
 
 /// Parses and formats the append-only text log of an upload's parts. Does no I/O.
 ///
 ///   NUMBER OFFSET SIZE [MD5 [FILE]] .   the part is complete
-///   NUMBER 0 SIZE MD5 0 KEY .           the part is the object KEY
 ///   NUMBER .                            the part is being written; earlier data is invalid
 ///   0 0 SIZE .                          the stride: part N is at (N - 1) * SIZE, if it fits
 ///

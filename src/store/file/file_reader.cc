@@ -14,10 +14,9 @@ namespace godwit::file {
 struct FileReader::OpenObject {
   ObjectInfo info;
   FileStat stat;
-  std::shared_ptr<File> file;      // null if `head` is the whole file, verified to be unchanged
-  std::string head;                // the whole of a small file, or the start of a larger file
-  std::optional<Bytes> packed_at;  // set if `file` is a pack, in which the object never changes
-  bool may_grow = true;            // the file may be a log, so its body needs a hash
+  std::shared_ptr<File> file;  // null if `head` is the whole file, verified to be unchanged
+  std::string head;            // the whole of a small file, or the start of a larger file
+  bool may_grow = true;        // the file may be a log, so its body needs a hash
   std::shared_ptr<const Tree> cached_in;  // set if `Disk::read_cached` works for the file
 };
 
@@ -44,11 +43,9 @@ Result<std::unique_ptr<OpenObject>> open_file(const Tree& tree, const std::strin
   auto object = std::make_unique<OpenObject>();
   object->info = opened.info(key);
   object->stat = opened.stat;
-  if (opened.record) object->packed_at = opened.record->packed_at;
-  GODWIT_TRY(Packs::Extent data, tree.packs().data_of(key, opened));
-  object->file = std::move(data.file);
+  object->file = std::move(opened.file);
   const Bytes size = object->stat.size;
-  if (size > 0 && !object->packed_at) {
+  if (size > 0) {
     const Bytes max_size = size <= kMaxSingleJobSize ? size : kPrefixLength;
     GODWIT_TRY(object->head, beginning_of(*object->file, object->stat, max_size));
   }
@@ -72,7 +69,7 @@ class FileBody final : public Body {
   Task<std::size_t> read(MutableByteSpan into) override {
     const auto want = static_cast<std::size_t>(std::min<Bytes>(into.size(), range_.size - done_));
     if (want == 0) {
-      if (!checked_ && !object_->packed_at) GODWIT_CO_CHECK(co_await check_unchanged());
+      if (!checked_) GODWIT_CO_CHECK(co_await check_unchanged());
       co_return std::size_t{0};
     }
     const Bytes at = range_.offset + done_;
@@ -108,7 +105,6 @@ class FileBody final : public Body {
       co_await asio::post(world_.executor(), asio::use_awaitable);  // lets other tasks run
       co_return size;
     }
-    at += object_->packed_at.value_or(0);
     // The job reads into a buffer of its own, because an abandoned job outlives `into`.
     const auto buffer = std::make_shared_for_overwrite<std::byte[]>(size);
     auto work = [file = object_->file, at, buffer, size] {

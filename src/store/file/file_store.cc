@@ -24,8 +24,6 @@
 namespace godwit::file {
 namespace {
 
-/// Limits the cleanup after a failed put, whose own context may have ended.
-constexpr Duration kReleaseTimeout = std::chrono::milliseconds(100);
 /// Key of the object that identifies a store as a member of a replication group.
 const std::string kMarkerKey = ".godwit/group";
 
@@ -33,7 +31,6 @@ const std::string kMarkerKey = ".godwit/group";
 struct Staged {
   std::shared_ptr<const Tree> tree;  // owns the disk that `staging` refers to
   StagingFile staging;
-  std::optional<Packs::Extent> packed;  // receives the data instead of `staging`
 };
 
 Result<Staged> stage_large(std::shared_ptr<const Tree> tree, const std::string& key, Bytes size,
@@ -41,12 +38,7 @@ Result<Staged> stage_large(std::shared_ptr<const Tree> tree, const std::string& 
   const auto operation = tree->root().begin_operation();
   GODWIT_CHECK(tree->options().reserve->check(space_use_of_file(key), size));
   GODWIT_TRY(StagingFile file, tree->stage(key, random));
-  GODWIT_TRY(auto packed, tree->packs().claim(key, size));
-  if (packed) {
-    GODWIT_CHECK(file.file->truncate(size));
-    file.packed_at = packed->offset;
-  }
-  return Staged{std::move(tree), std::move(file), std::move(packed)};
+  return Staged{std::move(tree), std::move(file)};
 }
 
 /// Returns the identifier of the directory now at the root path. Fails if the directory has been
@@ -88,7 +80,7 @@ class FileStore final : public Driver, public MountPoint {
     capabilities_.list_after_write = true;
     capabilities_.user_metadata = capabilities_.tags = true;
     capabilities_.server_side_copy = true;
-    capabilities_.multipart = capabilities_.s3_uploads = capabilities_.shares_parts = true;
+    capabilities_.multipart = capabilities_.s3_uploads = true;
     capabilities_.keeps_modified = true;
     capabilities_.has_directories = true;
     capabilities_.no_late_writes = capabilities_.appends = true;
@@ -146,15 +138,7 @@ class FileStore final : public Driver, public MountPoint {
     if (upload.size <= kMaxSingleJobSize) {
       co_return located(co_await put_small(context, key, hashed, options), "put", key);
     }
-    Result<PutResult> stored = co_await put_large(context, key, hashed, options);
-    if (const std::string pack = Packs::name_for(key); !stored && !pack.empty()) {
-      // If this fails too, the pack expires like any other leftover of an upload.
-      auto release = [tree = tree_, pack] { return tree->packs().release(pack); };
-      const Context brief = Context(world_).with_timeout(kReleaseTimeout);
-      const BlockingCall call{.traffic = Traffic::writes};
-      std::ignore = co_await threads_.run(brief, call, std::move(release));
-    }
-    co_return located(std::move(stored), "put", key);
+    co_return located(co_await put_large(context, key, hashed, options), "put", key);
   }
 
   Task<PutResult> copy(const Context& context, const std::string& key, const CopySource& source,
@@ -166,10 +150,6 @@ class FileStore final : public Driver, public MountPoint {
                          .at(location_of(*this, "copy", key)));
     }
     GODWIT_CO_CHECK(located(check_key(source.key), "copy", source.key));
-    if (!Packs::name_for(source.key).empty()) {
-      co_return fail(Error(Code::unsupported, "a part must be streamed from pack to pack")
-                         .at(location_of(*this, "copy", key)));
-    }
     const bool may_link =
         from == this && Linker::applies(source.key, key) && options.condition == Condition::none;
     const auto link = [&](Linking linking) {
@@ -289,9 +269,8 @@ class FileStore final : public Driver, public MountPoint {
     GODWIT_CO_TRY(Staged created, co_await threads_.run(context, first, std::move(stage)));
     auto staged = std::make_shared<Staged>(std::move(created));
     const BlockingCall next{.traffic = Traffic::writes};
-    File* const data = staged->packed ? staged->packed->file.get() : staged->staging.file.get();
-    const Destination to{.file = {staged, data},
-                         .offset = staged->staging.packed_at.value_or(0),
+    const Destination to{.file = {staged, staged->staging.file.get()},
+                         .offset = 0,
                          .reserve = tree_->options().reserve,
                          .use = space_use_of_file(key)};
     GODWIT_CO_CHECK(co_await receive_into(context, threads_, next, to, hashed.upload()));
@@ -299,7 +278,6 @@ class FileStore final : public Driver, public MountPoint {
     auto work = [staged = std::move(staged), key,
                  options = std::move(options)]() -> Result<PutResult> {
       const auto operation = staged->tree->root().begin_operation();
-      if (staged->packed) GODWIT_CHECK(staged->tree->packs().keep(key, *staged->packed));
       return staged->tree->commit(staged->staging, key, options);
     };
     co_return co_await threads_.run(context, change_of(key, hashed.upload().size), std::move(work));

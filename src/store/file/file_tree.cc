@@ -177,7 +177,6 @@ StagingFile::StagingFile(StagingFile&& other) noexcept
       model_tree(other.model_tree),
       permissions(other.permissions),
       content(other.content),
-      packed_at(other.packed_at),
       link(other.link),
       is_replacement(other.is_replacement) {}
 
@@ -273,7 +272,6 @@ Result<ObjectInfo> Tree::read_info(const std::string& key, FileStat* stat) const
   file.stat = facts.stat;
   GODWIT_TRY(file.record, records_.read(key, facts.stat, facts.attribute));
   GODWIT_TRY(file.trust, trust(facts.stat, file.record));
-  if (file.record && file.record->packed_at) GODWIT_CHECK(packs_.data_of(key, file));
   if (stat != nullptr) *stat = facts.stat;
   return file.info(key);
 }
@@ -614,8 +612,7 @@ Result<PutResult> Tree::commit_path(StagingFile& staged, const std::string& key,
                 .content_etag = options.content_etag,
                 .size = stat.size,
                 .modified = stat.modified,
-                .synced = staged.synced,
-                .packed_at = staged.packed_at};
+                .synced = staged.synced};
   if (worth_keeping(record) && options.modified) {
     // The record must have the time that the file system keeps, which may be less precise.
     GODWIT_CHECK(staged.file->set_modified(record.modified));
@@ -680,7 +677,6 @@ Result<PutResult> Tree::commit_beside(StagingFile& staged, const std::string& ke
                                       const PutOptions& options) const {
   for (int attempt = 0; attempt < kMaxPublishAttempts; ++attempt) {
     Result<StagingFile> copy = stage_beside(*this, *staged.file, key, options);
-    if (copy) copy->packed_at = staged.packed_at;
     if (copy) return commit_path(*copy, key, options);
     if (!is_missing(copy)) return std::unexpected(copy.error());
     GODWIT_CHECK(check_free(*this, key));
@@ -711,8 +707,6 @@ Result<void> Tree::remove(const std::string& key) const {
   const std::string object = own_names_.key_in(key);
   GODWIT_CHECK(remove_path(key));
   if (options_.collisions == OnCollision::escape) own_names_.after_removal(key, object);
-  Result<void> released = packs_.release(Packs::name_for(key));
-  if (!released) return fail(std::move(released).error().with(Outcome::applied));
   return {};
 }
 

@@ -12,7 +12,6 @@
 #include "store/file/file_metadata.h"
 #include "store/file/file_name.h"
 #include "store/file/file_own_names.h"
-#include "store/file/file_packs.h"
 #include "store/file/file_records.h"
 #include "store/file/file_unflushed.h"
 #include "store/store.h"
@@ -70,7 +69,6 @@ struct StagingFile {
   const Tree* model_tree = nullptr;
   std::optional<Permissions> permissions;  ///< the source's permissions, if the source is a file
   std::optional<ByteSpan> content;         ///< all of the file, if that is in memory
-  std::optional<Bytes> packed_at;          ///< see `Record`
   const LinkSource* link = nullptr;        ///< set if the file is an object already
   bool is_replacement = false;             ///< the commit has found a file under the key
 
@@ -115,7 +113,6 @@ class Tree {
   /// Discards what was learned about the root, which may now be another directory. Does no I/O.
   void forget_root() const;
   [[nodiscard]] const Records& records() const { return records_; }
-  [[nodiscard]] Packs& packs() const { return packs_; }
   /// Returns whether a power loss may have corrupted the file (never, if the file was fsynced).
   [[nodiscard]] Result<Trust> trust(const FileStat& file,
                                     const std::optional<Record>& record) const;
@@ -206,7 +203,6 @@ class Tree {
   Records records_;
   Unflushed unflushed_;
   OwnNames own_names_{*this};
-  mutable Packs packs_{*this};
   enum class Case : std::uint8_t { unknown, kept, folded };
   mutable std::atomic<Case> case_ = Case::unknown;
   mutable std::atomic<bool> has_unnamed_ = true;

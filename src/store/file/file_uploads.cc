@@ -15,7 +15,6 @@ namespace {
 
 constexpr Bytes kLargestList = 4 * kMiB;
 constexpr std::string_view kStagedId = "staged-";
-constexpr std::string_view kPackId = "pack-";
 
 /// Validates an upload ID before it is used in a path. IDs also come from checkpoint files.
 bool is_id(std::string_view id) {
@@ -182,20 +181,6 @@ Result<PartInfo> Uploads::end_part(const UploadId& upload, const OpenPart& part)
   return arrived.info();
 }
 
-Result<std::optional<PartInfo>> Uploads::share_part(const UploadId& upload, std::uint32_t number,
-                                                    const std::string& key) {
-  const auto operation = tree_->root().begin_operation();
-  GODWIT_TRY(const OpenedFile object, tree_->open(key));
-  if (!object.record || !object.record->packed_at) return std::nullopt;
-  const std::lock_guard lock(lines_);
-  GODWIT_CHECK(read_list(upload));
-  GODWIT_TRY(const auto metadata, read_metadata(upload));
-  if (metadata) return std::nullopt;  // the part's MD5 must be computed
-  PartFile part{.number = number, .size = object.stat.size, .source = key};
-  GODWIT_TRY(part.line, add_line(upload, PartList::line_of(part), Sync::later));
-  return part.info();
-}
-
 /// Reads the part list. Also checks the key, because a client can combine an ID with any key.
 Result<PartList> Uploads::read_list(const UploadId& upload) const {
   if (!is_id(upload.id)) return no_such_upload();
@@ -230,45 +215,25 @@ bool Uploads::has_open_writer(const std::string& id) {
   return std::any_of(first, end, [](const auto& each) { return !each.second.expired(); });
 }
 
-Result<Packs::Extent> Uploads::data_of(const UploadId& upload, const PartFile& part) const {
-  if (part.source.empty()) {
-    GODWIT_TRY(auto file, tree_->disk().open(path_of(upload.id, part), OpenMode::read));
-    return Packs::Extent{std::move(file), part.offset};
-  }
-  GODWIT_CHECK(check_key(part.source));
-  GODWIT_TRY(OpenedFile object, tree_->open(part.source));
-  // A repair replaces a damaged part with an ordinary file.
-  if (!object.record || !object.record->packed_at || object.stat.size != part.size)
-    return fail(Code::not_found, fmt::format("the data of part {} was replaced", part.number));
-  return tree_->packs().data_of(part.source, object);
-}
-
-/// Sets `staged` to a file with the parts in sequence: their pack or the data file if possible, or
-/// a new file.
+/// Sets `staged` to a file with the parts in sequence: the data file if possible, or a new file.
 Result<void> Uploads::gather(const UploadId& upload, const std::vector<PartFile>& parts,
                              StagingFile& staged) {
   Disk& disk = tree_->disk();
-  GODWIT_TRY(staged.file, tree_->packs().seal(parts));
-  const bool keeps_pack = staged.file != nullptr;
-  const bool keeps_data = !keeps_pack && are_in_place(parts) && !has_open_writer(upload.id);
+  const bool keeps_data = are_in_place(parts) && !has_open_writer(upload.id);
   const std::string path = path_of(upload.id, keeps_data ? "/data" : "/joined");
   if (!keeps_data) GODWIT_CHECK(remove_if_there(disk.remove_file(path)));
-  if (!keeps_pack) {
-    GODWIT_TRY(staged.file,
-               disk.open(path, keeps_data ? OpenMode::write_existing : OpenMode::write_new));
-  }
+  GODWIT_TRY(staged.file,
+             disk.open(path, keeps_data ? OpenMode::write_existing : OpenMode::write_new));
   Bytes end = 0;
   for (const PartFile& part : parts) {
     const Bytes to = std::exchange(end, end + part.size);
     if (keeps_data && part.is_in_data()) continue;
-    GODWIT_TRY(const Packs::Extent from, data_of(upload, part));
-    if (keeps_pack && !part.source.empty()) continue;
+    GODWIT_TRY(const auto from, disk.open(path_of(upload.id, part), OpenMode::read));
     GODWIT_CHECK(reserve()->take(space_use_of_file(upload.key), part.size));
-    GODWIT_CHECK(staged.file->copy_range(*from.file, {from.offset, part.size}, to));
+    GODWIT_CHECK(staged.file->copy_range(*from, {part.offset, part.size}, to));
   }
   staged.disk = &disk;
-  // A pack keeps its name, because its parts must stay readable.
-  (keeps_pack ? staged.spare_path : staged.path) = path;
+  staged.path = path;
   return {};
 }
 
@@ -313,7 +278,6 @@ Result<void> Uploads::remove(const std::string& id) const {
   if (id.starts_with(kStagedId) && is_id(std::string_view(id).substr(kStagedId.size()))) {
     return remove_if_there(disk.remove_file(tree_->own_path("tmp/" + id.substr(kStagedId.size()))));
   }
-  if (id.starts_with(kPackId)) return tree_->packs().release(id.substr(kPackId.size()));
   if (!is_id(id)) return {};
   // Remove the part list first, because the list defines whether the upload exists.
   GODWIT_CHECK(remove_if_there(disk.remove_file(path_of(id, "/parts"))));
@@ -357,13 +321,6 @@ Result<void> Uploads::add_staged(std::vector<UploadId>& found) const {
     if (!stat || !is_id(entry.name)) continue;
     found.push_back({fmt::format("{}/tmp/{}", kOwnDirectory, entry.name),
                      std::string(kStagedId) + entry.name, stat->changed});
-  }
-  GODWIT_TRY(const std::vector<std::string> packs, tree_->packs().unused());
-  for (const std::string& name : packs) {
-    const Result<FileStat> stat = tree_->disk().stat(tree_->packs().path_of(name));
-    if (!stat) continue;
-    found.push_back({fmt::format("{}/packs/{}", kOwnDirectory, name), std::string(kPackId) + name,
-                     stat->changed});
   }
   return {};
 }

@@ -41,11 +41,6 @@ class Uploads {
   [[nodiscard]] Result<OpenPart> begin_part(const UploadId& upload, PartPosition position,
                                             Bytes size);
   [[nodiscard]] Result<PartInfo> end_part(const UploadId& upload, const OpenPart& part);
-  /// Makes the object `key` a part without copying it, if its data is in a pack. Otherwise returns
-  /// nullopt. The object must remain until the completion. Errors: not_found.
-  [[nodiscard]] Result<std::optional<PartInfo>> share_part(const UploadId& upload,
-                                                           std::uint32_t number,
-                                                           const std::string& key);
   [[nodiscard]] Result<std::vector<PartInfo>> parts(const UploadId& upload) const;
   /// Assembles and publishes the object. The upload remains on failure.
   /// Errors: not_found; invalid_argument if `wanted` is not an ordered list of uploaded parts, or
@@ -70,7 +65,6 @@ class Uploads {
                                                  PartFile part) const;
   [[nodiscard]] Result<PutResult> assemble(const UploadId& upload, std::span<const PartInfo> wanted,
                                            const PutOptions& options);
-  [[nodiscard]] Result<Packs::Extent> data_of(const UploadId& upload, const PartFile& part) const;
   [[nodiscard]] bool has_open_writer(const std::string& id);
   [[nodiscard]] Result<void> gather(const UploadId& upload, const std::vector<PartFile>& parts,
                                     StagingFile& staged);

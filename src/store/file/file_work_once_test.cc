@@ -1,4 +1,4 @@
-// Tests the shortcuts of a directory: linked versions, packed parts and cached reads.
+// Tests the shortcuts of a directory: linked versions and cached reads.
 #include <gtest/gtest.h>
 
 #include "store/file/file_store.h"
@@ -60,26 +60,11 @@ struct GroupDirectory {
   }
   void wait() { run(context.sleep(2s)).value(); }
 
-  static std::string part(const std::string& name) { return ".godwit/parts/u." + name; }
-  /// Assembles the object "k" as a replica does.
-  Result<PutResult> complete(const std::vector<std::string>& names) {
-    Multipart& uploads = *store->multipart();
-    GODWIT_TRY(const UploadId draft, run(uploads.create(context, "k", {})));
-    std::vector<PartInfo> parts;
-    for (PartPosition at{0, PartPosition::kAnyOffset}; const std::string& name : names) {
-      ++at.number;
-      const CopySource source{.store = store.get(), .key = part(name)};
-      GODWIT_TRY(parts.emplace_back(), run(uploads.copy_part(context, draft, at, source)));
-    }
-    return run(uploads.complete(context, draft, parts, {}));
-  }
-
   SimWorld world;
   SimDisk& disk = world.disk();
   Context context{world};
   std::unique_ptr<Store> store;
   const std::string a = std::string(kLargeSize, 'a');
-  const std::string b = std::string(kLargeSize, 'b');
 };
 
 class LinkedVersion : public testing::Test, public GroupDirectory {};
@@ -141,71 +126,6 @@ TEST(LinkedVersionAndPowerLoss, leave_the_state_before_or_after_each_step) {
       ASSERT_TRUE(state == states[steps] || state == states[steps + 1]) << call << ": " << state;
       ASSERT_TRUE(d.read(steps == 0 ? "k" : kOlder) == d.a) << call;
     }
-  }
-}
-
-class PackedParts : public testing::Test, public GroupDirectory {
- protected:
-  PackedParts() { EXPECT_TRUE(put(part("1.a"), a) && put(part("2.b"), b)); }
-  const std::string pack = ".godwit/packs/godwit+parts+u";
-};
-
-TEST_F(PackedParts, become_the_object_and_outlive_it) {
-  ASSERT_TRUE(put(part("3.c"), "end") && complete({"1.a", "2.b", "3.c"}));
-  ASSERT_TRUE(put(part("3.late"), a) && copy("k", kOlder, "older"));
-  EXPECT_TRUE(read("k") == a + b + "end");
-  EXPECT_EQ(inode_of(kOlder), inode_of(pack));
-  ASSERT_TRUE(remove("k") && remove(part("1.a")) && remove(part("3.c")) && remove(part("3.late")));
-  EXPECT_TRUE(read(part("2.b")) == b);
-  ASSERT_TRUE(remove(part("2.b")));
-  EXPECT_FALSE(disk.stat("/d/" + pack));
-}
-
-TEST_F(PackedParts, survive_completions_that_replace_or_omit_them) {
-  ASSERT_TRUE(put(part("1.again"), b) && complete({"1.again", "2.b"}));
-  EXPECT_TRUE(read("k") == b + b);
-  ASSERT_TRUE(complete({"1.a"}));
-  EXPECT_TRUE(read("k") == a);
-  for (int attempt = 0; attempt < 2; ++attempt) {
-    ASSERT_TRUE(complete({"1.a", "2.b"}));
-    EXPECT_TRUE(read("k") == a + b);
-  }
-}
-
-TEST_F(PackedParts, reuse_the_place_of_a_failed_part) {
-  MemoryBody too_long(b + "!");
-  ASSERT_FALSE(run(store->put(context, part("3.x"), {&too_long, kLargeSize}, {})));
-  ASSERT_TRUE(put(part("3.y"), a) && complete({"1.a", "2.b", "3.y"}));
-  EXPECT_TRUE(read("k") == a + b + a);
-  EXPECT_EQ(inode_of("k"), inode_of(pack));
-}
-
-TEST_F(PackedParts, are_lost_with_their_pack) {
-  ASSERT_TRUE(disk.remove_file("/d/" + pack));
-  restart();
-  ASSERT_TRUE(put(part("1.again"), b) && put(part("3.c"), a));
-  EXPECT_EQ(type_of(part("2.b")), "absent");
-  EXPECT_TRUE(read(part("1.a")) == "absent");
-}
-
-TEST(PackedPartsAndPowerLoss, keep_what_was_acknowledged_and_leak_nothing) {
-  bool is_complete = false;
-  for (std::uint64_t call = 0; !is_complete; ++call) {
-    SCOPED_TRACE(call);
-    GroupDirectory d(call);
-    const std::string first = GroupDirectory::part("1.a");
-    const std::string last = GroupDirectory::part("2.b");
-    d.lose_power_at(call);
-    const bool has_part = d.put(first, d.a);
-    is_complete = d.put(last, "end") && d.complete({"1.a", "2.b"});
-    d.disk.crash(Crash::power);
-    d.restart();
-    const auto leftovers = d.run(d.store->multipart()->list(d.context, "")).value();
-    for (const UploadId& each : leftovers)
-      ASSERT_TRUE(d.run(d.store->multipart()->abort(d.context, each)));
-    const bool has_pack = d.disk.stat("/d/.godwit/packs/godwit+parts+u").has_value();
-    ASSERT_TRUE(d.read(first) == (has_part || has_pack ? d.a : "absent"));
-    ASSERT_TRUE(d.read("k") == d.a + "end" || (!is_complete && d.read("k") == "absent"));
   }
 }
 
