@@ -37,13 +37,9 @@ SpaceUse space_use_of(std::string_view key) {
   const std::string_view name = internal_name(key);
   if (name.empty()) return SpaceUse::objects;
   if (name.starts_with("bodies/") && name.contains(kSpareOfPart)) return SpaceUse::parts;
-  // The other probes count as objects, so that they show whether the store is full.
-  if (!name.contains('/') || name == "probes/idle" || name == "cut/record" ||
-      name.starts_with("system/keys/"))
+  if (!name.contains('/') || name.starts_with("log/") || name.starts_with("checkpoints/"))
     return SpaceUse::control;
-  if (name.starts_with("log/") || name.starts_with("checkpoints/")) return SpaceUse::control;
-  if (name.starts_with("holes/") || name.starts_with("cut/held/segment-")) return SpaceUse::deletes;
-  if (name.starts_with("versions/") || name.starts_with("system/")) return SpaceUse::deletes;
+  // Probes count as objects too, so that they show whether the store is full.
   return SpaceUse::objects;
 }
 

@@ -14,8 +14,8 @@ namespace godwit {
 enum class SpaceUse : std::uint8_t {
   parts,    ///< leaves room for objects, because an upload may never be completed
   objects,  ///< leaves the whole reserve
-  deletes,  ///< delete markers, the versions that they keep, and records: leaves half the reserve
-  control,  ///< the store's marker, its log and access keys: never refused
+  deletes,  ///< the links that keep deleted versions: leaves half the reserve
+  control,  ///< the store's marker, its log and its checkpoints: never refused
 };
 
 /// Occurs in the name of a body below .godwit/bodies that is a part of an upload.

@@ -29,8 +29,9 @@ class DiskReserveTest : public testing::Test {
 TEST_F(DiskReserveTest, each_use_leaves_room_for_the_next) {
   EXPECT_NEAR(fill(space_use_of(".godwit/bodies/1/2-part-3")), 1536, 2);
   EXPECT_NEAR(fill(space_use_of("key")), 1024, 2);
-  EXPECT_NEAR(fill(space_use_of(".godwit/shards/01/versions/key/~1")), 512, 2);
+  EXPECT_NEAR(fill(SpaceUse::deletes), 512, 2);
   EXPECT_TRUE(reserve_.take(space_use_of(".godwit/group"), kMiB));
+  EXPECT_TRUE(reserve_.take(space_use_of(".godwit/shards/01/log/1"), kMiB));
   space_.free += kGiB;
   EXPECT_TRUE(reserve_.take(SpaceUse::objects, kMiB)) << "a refusal is not cached";
 }

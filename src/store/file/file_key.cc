@@ -18,11 +18,11 @@ std::unexpected<Error> refused(std::string_view why) {
 }
 
 /// The names under `.godwit/` that a group may write: its marker, the claim of the node that serves
-/// it, the reserve of its log, and its folders.
+/// it, the reserve of its log, and its folders. "versions" and "system" are only listed, to
+/// recognize a store in the old format (replica/log/old_format.h).
 constexpr std::array<std::string_view, 3> kGroupFiles{"group", "candidate", "reserve"};
-constexpr std::array<std::string_view, 12> kGroupFolders{
-    "probes", "parts",  "versions", "conflicts", "cut",         "holes",
-    "staged", "system", "shards",   "log",       "checkpoints", "bodies"};
+constexpr std::array<std::string_view, 7> kGroupFolders{
+    "probes", "shards", "log", "checkpoints", "bodies", "versions", "system"};
 
 /// Returns true if `key` is reserved for the file store's internal files.
 bool is_reserved(std::string_view key) {
@@ -43,8 +43,7 @@ bool is_in_escaped_folder(std::string_view key) {
 bool may_be_link(std::string_view key) {
   const auto spelled = escaping::parse_escaped_name(key);
   const std::string_view name = internal_name(spelled ? std::string_view(spelled->text) : key);
-  return name.starts_with("versions/") || name.starts_with("cut/held/") ||
-         name.starts_with("bodies/");
+  return name.starts_with("bodies/");
 }
 
 bool is_user_file(std::string_view key) {

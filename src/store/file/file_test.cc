@@ -430,8 +430,8 @@ TEST_F(FileStoreTest, group_files_are_stored_but_not_listed) {
   EXPECT_TRUE(put(*store, "a", "3"));
   EXPECT_EQ(list(*store, "")->size(), 1U);
   EXPECT_EQ(list(*store, ".godwit/versions/")->size(), 1U);
-  EXPECT_TRUE(put(*store, ".godwit/conflicts/1.2/a/b", "2"));
-  EXPECT_EQ(list(*store, ".godwit/conflicts/")->size(), 1U);
+  EXPECT_TRUE(put(*store, ".godwit/bodies/1.2/a/b", "2"));
+  EXPECT_EQ(list(*store, ".godwit/bodies/")->size(), 1U);
   EXPECT_FALSE(put(*store, ".godwit/tmp/x", "4"));
 }
 

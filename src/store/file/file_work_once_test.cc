@@ -12,8 +12,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr const char* kOlder = ".godwit/versions/k/~1";
-constexpr const char* kHeld = ".godwit/cut/held/1";
+constexpr const char* kOlder = ".godwit/bodies/1/older";
+constexpr const char* kHeld = ".godwit/bodies/1/held";
 constexpr Bytes kLargeSize = 256 * kKiB + 1;
 
 /// A directory store of a group, on a simulated disk.

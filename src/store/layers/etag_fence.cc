@@ -10,12 +10,8 @@
 namespace godwit {
 namespace {
 
-/// Returns false for temporary objects, and for folders, which have no content to lose.
-bool needs_fence(std::string_view key) {
-  const std::string_view name = internal_name(key);
-  if (name.empty()) return !key.ends_with('/');
-  return name.starts_with("system/") || name.starts_with("versions/");
-}
+/// Returns false for internal objects, and for folders, which have no content to lose.
+bool needs_fence(std::string_view key) { return internal_name(key).empty() && !key.ends_with('/'); }
 
 /// Hides a failed condition from a caller that has not set that condition.
 template <class T>

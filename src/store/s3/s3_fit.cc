@@ -26,12 +26,9 @@ constexpr const char* kTagsMetadata = "godwit-tags";
 constexpr std::size_t kMaxHeaderBytes = 48 * kKiB;
 
 /// The folders below kOwnKeys that hold users' data for the long term.
-constexpr std::array<std::string_view, 4> kUserDataFolders = {"versions/", "escaped/", "conflicts/",
-                                                              "bodies/"};
+constexpr std::array<std::string_view, 2> kUserDataFolders = {"escaped/", "bodies/"};
 /// The prefixes below kOwnKeys whose objects have no use once deleted, even for a restore.
-constexpr std::array<std::string_view, 8> kTemporaryPrefixes = {
-    "parts/",    "system/parts/", "system/uploads/", "staged/",
-    "cut/kept/", "safety/",       "probes/",         "candidate"};
+constexpr std::array<std::string_view, 2> kTemporaryPrefixes = {"probes/", "candidate"};
 
 bool is_own_key_below(std::string_view key, std::span<const std::string_view> prefixes) {
   const std::string_view name = internal_name(key);

@@ -59,7 +59,7 @@ class FitTest : public test::S3Fixture {
   }
 
   const PutOptions tagged{.metadata = {.tags = {{"a&b", "c=d é"}, {"empty", ""}}}};
-  const std::string part = ".godwit/parts/u.1";
+  const std::string temporary = ".godwit/candidate";
   unsigned tag_status = 200;
   bool keeps_tags = false;
   unsigned purge_status = 204;
@@ -135,11 +135,11 @@ TEST_F(FitTest, an_object_without_a_content_type_gets_the_default_of_s3) {
 
 TEST_F(FitTest, the_storage_class_applies_only_to_the_data_of_users) {
   start("&storage_class=GLACIER");
-  for (const char* name : {"k", ".godwit/versions/k/1", ".godwit/escaped/k"}) {
+  for (const char* name : {"k", ".godwit/bodies/1", ".godwit/escaped/k"}) {
     write(name);
     EXPECT_EQ(last_put.header("x-amz-storage-class"), "GLACIER") << name;
   }
-  for (const char* name : {".godwit/group", ".godwit/parts/u.1", ".godwit/system/keys/k"}) {
+  for (const char* name : {".godwit/group", ".godwit/log/1", ".godwit/checkpoints/1"}) {
     write(name);
     EXPECT_EQ(last_put.header("x-amz-storage-class"), "") << name;
   }
@@ -147,26 +147,27 @@ TEST_F(FitTest, the_storage_class_applies_only_to_the_data_of_users) {
 
 TEST_F(FitTest, only_temporary_objects_in_versioned_buckets_are_deleted_by_version_id) {
   start();
-  EXPECT_THAT(purged_by_delete(part), testing::IsEmpty());
+  EXPECT_THAT(purged_by_delete(temporary), testing::IsEmpty());
   EXPECT_EQ(transport.asked.size(), 1);
-  for (const char* name : {"k", ".godwit/versions/k/1", ".godwit/system/locks/k"}) {
+  for (const char* name : {"k", ".godwit/bodies/1", ".godwit/log/1"}) {
     list_versions(name, "false");
     EXPECT_THAT(purged_by_delete(name), testing::IsEmpty()) << name;
   }
-  list_versions(part, "false", row("Version", part + "0", "of_another_key", "false"));
-  EXPECT_THAT(purged_by_delete(part), testing::ElementsAre("old", "marker"));
+  list_versions(temporary, "false", row("Version", temporary + "0", "of_another_key", "false"));
+  EXPECT_THAT(purged_by_delete(temporary), testing::ElementsAre("old", "marker"));
 }
 
 TEST_F(FitTest, a_purge_neither_deletes_a_new_object_nor_exposes_an_old_version) {
   start();
-  list_versions(part, "false", row("Version", part, "new", "true"));
-  EXPECT_THAT(purged_by_delete(part), testing::ElementsAre("old", "marker"));
-  list_versions(part, "true");
-  EXPECT_THAT(purged_by_delete(part), testing::ElementsAre("old"));
-  list_versions(part, "false");
+  list_versions(temporary, "false", row("Version", temporary, "new", "true"));
+  EXPECT_THAT(purged_by_delete(temporary), testing::ElementsAre("old", "marker"));
+  list_versions(temporary, "true");
+  EXPECT_THAT(purged_by_delete(temporary), testing::ElementsAre("old"));
+  list_versions(temporary, "false");
   purge_status = 403;
-  EXPECT_THAT(purged_by_delete(part), testing::ElementsAre("old"));
-  EXPECT_THAT(purged_by_delete(part), testing::IsEmpty()) << "a locked bucket is not asked again";
+  EXPECT_THAT(purged_by_delete(temporary), testing::ElementsAre("old"));
+  EXPECT_THAT(purged_by_delete(temporary), testing::IsEmpty())
+      << "a locked bucket is not asked again";
 }
 
 }  // namespace

@@ -31,11 +31,11 @@ class ListInternal : public Conformance {};
 GODWIT_CONFORMANCE_IF(ListInternal, hides_internal_keys);
 
 TEST_P(ListInternal, internal_keys_are_listed_only_on_request) {
-  const Keys all = {"!", ".godwit/staged/1", ".godwit/staged/2", "a"};
+  const Keys all = {"!", ".godwit/bodies/1", ".godwit/bodies/2", "a"};
   for (const std::string& key : all) ASSERT_TRUE(put(key, "x"));
   EXPECT_EQ(keys({.page_size = 1}), (Keys{"!", "a"}));
   EXPECT_EQ(keys({.depth = Depth::level}), (Keys{"!", "a"}));
-  EXPECT_EQ(keys({.prefix = ".godwit/staged/"}), (Keys{all[1], all[2]}));
+  EXPECT_EQ(keys({.prefix = ".godwit/bodies/"}), (Keys{all[1], all[2]}));
 }
 
 TEST_P(List, an_empty_store_has_an_empty_listing_that_stays_finished) {
