@@ -179,11 +179,6 @@ Tracer::Write* Tracer::find_write(std::string_view key) {
   return nullptr;
 }
 
-std::string Tracer::traceparent_of_write(std::string_view key) {
-  const Write* const write = find_write(key);
-  return write == nullptr ? "" : write->traceparent;
-}
-
 void Tracer::remember_write(std::string_view key, const std::string& traceparent,
                             const std::string& store) {
   Write* write = find_write(key);

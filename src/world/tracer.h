@@ -80,8 +80,6 @@ class Tracer {
   };
   /// Adds `call` to the request of `context`. Reports background work as RequestTrace describes.
   void record(const Context& context, StoreCall call);
-  /// Returns the traceparent of the latest write of `key` if that write is sampled, or else "".
-  [[nodiscard]] std::string traceparent_of_write(std::string_view key);
   /// Records the latest write of `key`. `store` already has the write, unless it is empty.
   void remember_write(std::string_view key, const std::string& traceparent,
                       const std::string& store = {});

@@ -140,8 +140,12 @@ TEST_F(TracerTest, one_copy_to_each_target_joins_the_trace_of_the_latest_write) 
   EXPECT_EQ(requests_[0].traceparent, kSampled);
   EXPECT_EQ(requests_[0].stages.at(0).store + requests_[1].stages.at(0).store, "bc");
   for (int i = 0; i < 10'000; ++i) tracer_.remember_write(std::to_string(i), kSampled);
-  EXPECT_EQ(tracer_.traceparent_of_write("k"), "") << "the memory is bounded";
-  EXPECT_EQ(tracer_.traceparent_of_write("6000"), kSampled);
+  requests_.clear();
+  write(context_, "d", "k");
+  EXPECT_TRUE(requests_.empty()) << "the memory is bounded";
+  write(context_, "d", "6000");
+  ASSERT_EQ(requests_.size(), 1U);
+  EXPECT_EQ(requests_[0].traceparent, kSampled);
 }
 
 }  // namespace
