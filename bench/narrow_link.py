@@ -108,6 +108,7 @@ def fsyncs_in_series():
             put(BUCKET, 4 * KIB)(number)
         return {"PUT of 4 KiB": median_seconds(put("plain", 4 * KIB)),
                 "PUT of 100 KiB": median_seconds(put("plain", 100 * KIB)),
+                "overwrite of 100 KiB": median_seconds(put("plain", 100 * KIB)),
                 "versioned overwrite": median_seconds(put(BUCKET, 4 * KIB)),
                 "versioned delete": median_seconds(
                     lambda number: lab.s3[a].delete_object(Bucket=BUCKET, Key=f"{folder}/{4 * KIB}-{number}"))}

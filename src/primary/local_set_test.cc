@@ -27,6 +27,20 @@ TEST_F(Group, a_failover_from_a_working_primary_keeps_its_last_writes) {
   EXPECT_EQ(read({.key = "k"}), kLarge + "last");
 }
 
+TEST_F(Group, a_request_resumes_the_checks_of_an_idle_primary_even_during_an_append) {
+  start({"a", "b"});
+  view("a").claims.no_late_writes = false;
+  sleep(10s);
+  view("a").conditions = {.put_delay = 1s, .slow_prefix = ".godwit/log/"};
+  ASSERT_TRUE(set->replica().journal().note({}));
+  sleep(100ms);
+  set->local().note_request();
+  sleep(1s);
+  set_away("a", true);
+  sleep(8s);
+  EXPECT_EQ(set->local().name(), "b");
+}
+
 TEST_F(Group, an_incomplete_new_target_does_not_prevent_a_failover) {
   start({"a", "b"});
   ASSERT_TRUE(finish(put("k", kLarge + "old")));

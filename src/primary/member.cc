@@ -14,10 +14,12 @@ std::unexpected<Error> unavailable_store(const Peer& store) {
   return fail(Code::unavailable, "store '" + store.name() + "' is unavailable");
 }
 
+constexpr Duration kIdleTime = std::chrono::seconds(3);
+
 /// Returns true if frequent checks of `store` would be billed, and would serve no client.
 bool is_idle_service(const Member& store, Duration since_request) {
   return store.is_open() && !store.store().capabilities().no_late_writes &&
-         since_request > std::chrono::seconds(3) && !store.replica()->run().is_hung({});
+         since_request > kIdleTime && !store.replica()->run().is_hung({});
 }
 
 }  // namespace
@@ -229,7 +231,9 @@ void Member::set_check_interval(std::optional<Duration> interval) {
 }
 
 void Member::note_request() {
-  if (check_interval_ && is_idle_service(*this, world_.mono_now() - last_request_)) check_soon();
+  // The long pause may have begun before the store has stopped being idle.
+  const bool is_service = !store().capabilities().no_late_writes;
+  if (check_interval_ && is_service && world_.mono_now() - last_request_ > kIdleTime) check_soon();
   last_request_ = world_.mono_now();
 }
 

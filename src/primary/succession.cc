@@ -175,7 +175,14 @@ Result<Succession> plan_failover(const Policy& policy, Stores all, const LostPri
   if (!is_safe && !is_forced) return too_few_stores("no reachable target is known to be in sync");
   if (next == nullptr) next = first_complete(stores, [](const Candidate&) { return true; });
   if (!wanted.empty()) next = find_store(stores, wanted);
-  if (next == nullptr || !next->has_log()) return too_few_stores("no such target can take over");
+  if (next == nullptr || !next->has_log()) {
+    const std::string why =
+        wanted.empty() ? "no reachable target can take over" : "'" + wanted + "' cannot take over";
+    return fail(
+        Error(Code::unavailable, lost.name.empty() ? why : why + " from '" + lost.name + "'")
+            .with(Outcome::not_applied)
+            .with_hint("`godwit status` shows whether a failover has happened already"));
+  }
 
   // An entry beyond the members is uncommitted, and a later start would miss that entry.
   std::vector<Candidate> eligible = stores;

@@ -91,6 +91,20 @@ RemedyStep check_daemon_step(const std::string& owner) {
 
 // The problems of a target. `at` names the target and its group.
 
+Attention primary_holes(const ProblemSubject& at, const GroupStatus& status) {
+  const auto former = std::ranges::find_if(status.targets, [&status](const TargetStatus& target) {
+    return target.health != Health::healthy && may_have_own_writes(target, status);
+  });
+  std::string text = fmt::format("the primary {} has {}", status.primary,
+                                 count_of(status.primary_holes, "hole", "holes"));
+  if (status.set_aside == 0 || former == status.targets.end())
+    return describe(Problem::holes, at, text);
+  text += fmt::format(", counting the set-aside writes whose data only {} has", former->name);
+  Attention problem = describe(Problem::holes, at, text);
+  problem.remedy = {{fmt::format("bring {} back, which then supplies the data", former->name)}};
+  return problem;
+}
+
 Attention unhealthy_target(const ProblemSubject& at, const TargetStatus& target,
                            const GroupStatus& status) {
   const std::string cause =
@@ -452,11 +466,7 @@ std::vector<Attention> review_problems(const GroupStatus& status, const GroupCon
         describe(Problem::set_aside, {config.name},
                  "a failover has set aside " + count_of(status.set_aside, "write", "writes")));
   }
-  if (status.primary_holes > 0) {
-    problems.push_back(describe(Problem::holes, {config.name},
-                                fmt::format("the primary {} has {}", status.primary,
-                                            count_of(status.primary_holes, "hole", "holes"))));
-  }
+  if (status.primary_holes > 0) problems.push_back(primary_holes({config.name}, status));
   if (status.unreadable > 0) {
     problems.push_back(describe(
         Problem::unreadable, {config.name},

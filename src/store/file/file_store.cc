@@ -24,6 +24,8 @@
 namespace godwit::file {
 namespace {
 
+/// A close does not wait longer for the removal of an empty folder.
+constexpr Duration kPruneTimeout = std::chrono::milliseconds(100);
 /// Key of the object that identifies a store as a member of a replication group.
 const std::string kMarkerKey = ".godwit/group";
 
@@ -208,6 +210,12 @@ class FileStore final : public Driver, public MountPoint {
   }
 
   Task<void> close() override {
+    auto prune = [tree = tree_] {
+      tree->keep_folder("");
+      return Result<void>();
+    };
+    const Context brief = Context(world_).with_timeout(kPruneTimeout);
+    std::ignore = co_await threads_.run(brief, {.traffic = Traffic::writes}, std::move(prune));
     co_await threads_.join();
     for (const auto& [source, threads] : copy_threads_) co_await threads.join();
     co_return Result<void>();

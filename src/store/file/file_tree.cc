@@ -726,8 +726,17 @@ Result<void> Tree::remove_path(const std::string& key) const {
   GODWIT_CHECK(sync_removal(*this, parent_of(path)));
   forget_record(*this, key, existing->inode);
   records_.copies().remove(key);
-  own_names_.prune(path.substr(0, path.rfind('/')));
+  may_be_link(key) ? keep_folder(parent_of(path)) : own_names_.prune(parent_of(path));
   return {};
+}
+
+void Tree::keep_folder(std::string folder) const {
+  {
+    const std::lock_guard lock(kept_folder_mutex_);
+    if (folder == kept_folder_) return;
+    std::swap(folder, kept_folder_);
+  }
+  if (!folder.empty()) own_names_.prune(folder);
 }
 
 }  // namespace godwit::file

@@ -159,6 +159,9 @@ class Tree {
   /// Removes the file and any directories that become empty. Fails with Outcome::unknown if the
   /// removal is not durable; a retry makes it durable.
   [[nodiscard]] Result<void> remove(const std::string& key) const;
+  /// Spares `folder` from the removal of empty directories, in place of the previous such folder.
+  /// The next body would otherwise create its folders again, and wait for a sync of each.
+  void keep_folder(std::string folder) const;
   /// Returns false if a component of `key` exists only in a different case on a case-insensitive
   /// file system. On such a file system, lists every directory on the path.
   [[nodiscard]] Result<bool> has_exactly(const std::string& key) const;
@@ -209,6 +212,8 @@ class Tree {
   mutable std::atomic<std::uint64_t> device_ = 0;  // the root's device; 0 until known
   /// Makes the check for a name in another case atomic with the creation of a name.
   mutable std::mutex case_mutex_;
+  mutable std::mutex kept_folder_mutex_;
+  mutable std::string kept_folder_;
   mutable DurableDirectories durable_dirs_{disk_, options_.root};
 };
 

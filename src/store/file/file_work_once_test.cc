@@ -107,6 +107,19 @@ TEST_F(LinkedVersion, keeps_its_metadata_if_it_is_touched_in_the_history) {
   EXPECT_EQ(type_of(kOlder), "older");
 }
 
+TEST(SpareFolder, outlasts_its_last_body_until_another_folder_is_used) {
+  GroupDirectory group;
+  const auto exists = [&](const std::string& folder) {
+    return group.disk.stat("/d/.godwit/bodies/" + folder).has_value();
+  };
+  for (const char* const key : {".godwit/bodies/run/0/a", ".godwit/bodies/run/1/b"})
+    ASSERT_TRUE(group.put(key, "body") && group.remove(key));
+  EXPECT_FALSE(exists("run/0"));
+  EXPECT_TRUE(exists("run/1"));
+  ASSERT_TRUE(group.run(group.store->close()));
+  EXPECT_FALSE(exists("run"));
+}
+
 TEST(LinkedVersionAndPowerLoss, leave_the_state_before_or_after_each_step) {
   const std::vector<std::string> states = {"old absent", "old kept",   "new kept",
                                            "again kept", "again anew", "again anew"};

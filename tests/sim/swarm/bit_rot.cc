@@ -9,6 +9,7 @@
 #include "sim/swarm/dice.h"
 #include "sim/swarm/operation.h"
 #include "sim/swarm/store_faults.h"
+#include "store/disk_reserve.h"
 #include "store/layers/forwarding.h"
 #include "store/objects.h"
 
@@ -138,6 +139,8 @@ asio::awaitable<bool> BitRot::has_other_spare(const ListEntry& spare) {
   if (plan_.has(Ingredient::refusals) || plan_.has(Ingredient::prefilled) ||
       plan_.has(Ingredient::direct_writer))
     co_return false;
+  // A mesh copies a completed upload as a whole, so the other stores' parts are no copy of it.
+  if (!plan_.has_primary() && spare.key.contains(kSpareOfPart)) co_return false;
   const auto has_same_body = [id = spare.key.substr(spare.key.rfind('-'))](const ListEntry& other) {
     return other.key.ends_with(id);
   };

@@ -107,8 +107,11 @@ asio::awaitable<Outage> Disaster::measure_outage(const Loss& loss, Duration star
 asio::awaitable<void> Disaster::probe(Request request, Duration start,
                                       std::optional<Duration>& outage) {
   const Response response = co_await client_.send(any_running_node(), request);
+  // The refusal of writes after a loss lasts as long as its setting says, and is no outage.
+  if (response.status == Status::declined && response.error == "AccessDenied")
+    write_pause_ = cluster_.options().tuning.pause_after_loss.value();
   if (response.status != Status::ok || outage) co_return;
-  outage = now() - start;
+  outage = now() - start - (request.verb == Verb::put ? write_pause_ : 0s);
   story_.add(fmt::format("a {} succeeds", name_of(request.verb)));
 }
 

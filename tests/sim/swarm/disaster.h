@@ -55,6 +55,7 @@ class Disaster {
   Dice dice_{plan_.seed, "disaster"};
   sim::Cluster::Names victims_;
   bool permits_writes_ = true;
+  Duration write_pause_{};
 };
 
 }  // namespace godwit::swarm

@@ -399,6 +399,9 @@ class Run {
     if (auto violation = co_await stores_.check_spares(crashes))
       violations_.push_back(*std::move(violation));
     if (dice.chance(60) && loses_data_dir) co_await nemesis_.replace_process();
+    // With a slow witness, a failback outlasts the short timeouts of the final reads.
+    if (plan_.has(Ingredient::failback) && plan_.has(Ingredient::slow_witness))
+      co_await sleep(1min);
     co_return co_await until_all_is_well();
   }
 
