@@ -18,6 +18,22 @@ Result<bool> is_expected(const CatalogRows& rows, const NameWalk::Name& name) {
          body->size() == name.object->size;
 }
 
+/// Removes the names that have no row, and an object without a body ID.
+Task<void> omit_extras(const Context& context, Store& store, std::vector<NameWalk::Name>& names) {
+  std::set<std::string> extras;
+  const auto classify = [&](std::size_t i) -> Task<void> {
+    if (names[i].row) co_return Result<void>();
+    // After an error, the inspection repeats this request, and counts the failure.
+    const Result<ObjectInfo> object = co_await store.head(context, names[i].key);
+    if (object && body_id_of(*object).empty()) extras.insert(names[i].key);
+    co_return context.check();
+  };
+  GODWIT_CO_CHECK(
+      co_await for_each_index(context.world(), names.size(), kConcurrentInspections, classify));
+  std::erase_if(names, [&extras](const NameWalk::Name& name) { return extras.contains(name.key); });
+  co_return Result<void>();
+}
+
 template <class T>
 T take_front(std::deque<T>& queue) {
   T front = std::move(queue.front());
@@ -65,25 +81,26 @@ Task<std::vector<NameWalk::Name>> select_unexpected(const Context& context, Cata
   });
 }
 
-asio::awaitable<ScanReport> Scanner::scan(const Context& context) {
+asio::awaitable<ScanReport> Scanner::scan(const Context& context, Extras extras) {
   const MonoTime begun = context.world().mono_now();
   ScanReport report;
   Result<void> compared = co_await replica_.importer().wait_until_adopted(context);
-  if (compared) compared = co_await compare(context, report);
+  if (compared) compared = co_await compare(context, extras, report);
   if (compared) pace_.forget_before(begun);
   if (!compared) report.error = std::move(compared).error();
   report.duration = context.world().mono_now() - begun;
   co_return report;
 }
 
-Task<void> Scanner::compare(const Context& context, ScanReport& report) {
+Task<void> Scanner::compare(const Context& context, Extras extras, ScanReport& report) {
   NameWalk walk(store_, replica_.catalog());
   while (true) {
     GODWIT_CO_TRY(std::vector<NameWalk::Name> names, co_await walk.next(context));
     if (names.empty()) break;
     report.total += names.size();
-    GODWIT_CO_TRY(const auto unexpected,
+    GODWIT_CO_TRY(auto unexpected,
                   co_await select_unexpected(context, replica_.catalog(), std::move(names)));
+    if (extras == Extras::keep) GODWIT_CO_CHECK(co_await omit_extras(context, store_, unexpected));
     std::vector<std::string> differing;
     for (const auto& [key, object, row] : unexpected) {
       if (object ? has_settled(context.world(), key, object->modified)

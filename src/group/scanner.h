@@ -44,8 +44,11 @@ class Scanner {
   Scanner(Replica& replica, replica::ExternalChanges& pace)
       : store_(replica.store()), replica_(replica), pace_(pace) {}
 
+  /// What a scan does with another program's object under a key that has no row.
+  enum class Extras : std::uint8_t { review, keep };
   /// Compares the store's listing with the catalog. Costs a HEAD of each object that differs.
-  [[nodiscard]] asio::awaitable<ScanReport> scan(const Context& context);
+  [[nodiscard]] asio::awaitable<ScanReport> scan(const Context& context,
+                                                 Extras extras = Extras::review);
   /// See ReplicatedStore::import_change.
   [[nodiscard]] Task<ExternalChange> import_change(const Context& context, const std::string& key,
                                                    const ChangeHint& hint);
@@ -58,7 +61,7 @@ class Scanner {
   [[nodiscard]] const Omissions& omissions() const { return omissions_; }
 
  private:
-  [[nodiscard]] Task<void> compare(const Context& context, ScanReport& report);
+  [[nodiscard]] Task<void> compare(const Context& context, Extras extras, ScanReport& report);
   [[nodiscard]] Task<void> inspect(const Context& context, const std::vector<std::string>& keys,
                                    ScanReport& report);
   [[nodiscard]] bool has_settled(World& world, const std::string& key, WallTime modified);

@@ -604,7 +604,12 @@ asio::awaitable<bool> PrimaryGroup::scan_where_due(const Context& context) {
     // Without all rows, a store would take its objects for another program's.
     if (!stores_->is_current(*member)) continue;
     const MonoTime begun = world_.mono_now();
-    const ScanReport report = co_await scanner_of(*member).scan(context);
+    // A crash is no reason to touch a target's extra objects, which `copy_back` may be about to
+    // take.
+    const bool takes_changes = member->replica()->sequencer().is_leading() ||
+                               member->options().replica.installer.submits_changes;
+    const ScanReport report = co_await scanner_of(*member).scan(
+        context, takes_changes ? Scanner::Extras::review : Scanner::Extras::keep);
     const bool is_complete = !report.error && report.failed == 0;
     Result<void> finished;
     if (is_complete) finished = co_await member->replica()->finish_scan(context, begun);
