@@ -79,8 +79,9 @@ asio::awaitable<std::multimap<std::string, std::string>> review_items_of(
   for (const log::format::Row& row : rows) {
     const auto item = co_await primary.get(context, [&row](const log::Rows&) { return row; });
     if (!item || !row.has_body()) continue;  // No store has the body, or the write is a delete.
-    const std::string bytes = (co_await read_all(*item->content.body, kGiB)).value();
-    items.emplace(row.key(), to_hex(md5(as_bytes(bytes))));
+    const Result<std::string> bytes = co_await read_all(*item->content.body, kGiB);
+    // A damaged item explains no lost write.
+    if (bytes) items.emplace(row.key(), to_hex(md5(as_bytes(*bytes))));
   }
   co_return items;
 }

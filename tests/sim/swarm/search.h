@@ -39,7 +39,7 @@ struct DeadEnd {
 template <class Model>
 class Search {
  public:
-  static constexpr std::size_t kMaxStates = 100'000;
+  static constexpr std::size_t kMaxStates = 2'000'000;
 
   /// REQUIRES: `candidates` are sorted by `earliest`. Both arguments outlive the search.
   Search(const Model& model, const std::vector<Candidate>& candidates)
