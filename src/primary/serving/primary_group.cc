@@ -612,7 +612,12 @@ asio::awaitable<bool> PrimaryGroup::scan_where_due(const Context& context) {
         context, takes_changes ? Scanner::Extras::review : Scanner::Extras::keep);
     const bool is_complete = !report.error && report.failed == 0;
     Result<void> finished;
-    if (is_complete) finished = co_await member->replica()->finish_scan(context, begun);
+    if (is_complete) {
+      finished = co_await member->replica()->finish_scan(context, begun);
+    } else if (begun >= member->replica()->installer().late_until()) {
+      // One unreadable object keeps every scan incomplete.
+      finished = co_await member->replica()->sweep_spares(context);
+    }
     failures_.report({"end a scan", member->name()}, finished);
     if (context.check() && (!is_complete || !finished)) member->replica()->postpone_scan();
   }
