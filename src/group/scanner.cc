@@ -18,12 +18,12 @@ Result<bool> is_expected(const CatalogRows& rows, const NameWalk::Name& name) {
          body->size() == name.object->size;
 }
 
-/// Removes the names that have no row, and an object without a body ID.
+/// Removes each name with an object but no row, unless the object has a body ID.
 Task<void> omit_extras(const Context& context, Store& store, std::vector<NameWalk::Name>& names) {
   std::set<std::string> extras;
   const auto classify = [&](std::size_t i) -> Task<void> {
     if (names[i].row) co_return Result<void>();
-    // After an error, the inspection repeats this request, and counts the failure.
+    // After an error, the inspection repeats the request, and counts the failure.
     const Result<ObjectInfo> object = co_await store.head(context, names[i].key);
     if (object && body_id_of(*object).empty()) extras.insert(names[i].key);
     co_return context.check();

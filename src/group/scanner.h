@@ -44,7 +44,7 @@ class Scanner {
   Scanner(Replica& replica, replica::ExternalChanges& pace)
       : store_(replica.store()), replica_(replica), pace_(pace) {}
 
-  /// What a scan does with another program's object under a key that has no row.
+  /// What a scan does with another program's object under a key without a row.
   enum class Extras : std::uint8_t { review, keep };
   /// Compares the store's listing with the catalog. Costs a HEAD of each object that differs.
   [[nodiscard]] asio::awaitable<ScanReport> scan(const Context& context,

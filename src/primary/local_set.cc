@@ -490,7 +490,7 @@ Task<MoveReport> LocalSet::switch_over(const Context& context, const MoveOptions
 }
 
 Task<MoveReport> LocalSet::fail_over(const Context& context, const MoveOptions& options) {
-  const std::shared_ptr<void> held = co_await drain_briefly(context, options);
+  const std::shared_ptr<void> held = co_await drain_briefly(context, leader_, options);
   // Without a leader, an operator can confirm any reachable store.
   const std::shared_ptr<Leader> leader = last_leader();
   LostPrimary lost = leader ? leader->as_lost() : LostPrimary();

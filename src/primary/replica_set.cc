@@ -285,17 +285,19 @@ Task<void> ReplicaSet::drain_into(const Context& context, const Peer& target) {
   co_return drained;
 }
 
-asio::awaitable<std::shared_ptr<void>> ReplicaSet::drain_briefly(const Context& context,
-                                                                 const MoveOptions& options) {
-  const std::shared_ptr<Leader> leader = leader_;
-  if (!leader || options.automatic || options.dry_run || !local_->is_available()) co_return nullptr;
+asio::awaitable<std::shared_ptr<void>> drain_briefly(const Context& context,
+                                                     std::shared_ptr<Leader> leader,
+                                                     const MoveOptions& options) {
+  if (!leader || options.automatic || options.dry_run || !leader->primary().is_available())
+    co_return nullptr;
   const std::shared_ptr<void> held(leader.get(), [leader](void*) { leader->release_writes(); });
   const Context brief = context.with_timeout(1s);
+  std::vector<const Peer*> targets;
+  for (const Feed& feed : leader->feeds()) targets.push_back(&feed.target());
   // The failover reports whatever remains.
   std::ignore = co_await leader->hold_writes(brief);
-  for (const Peer* const store : peers()) {
-    if (store != local_ && store->is_available())
-      std::ignore = co_await leader->wait_for(brief, *store);
+  for (const Peer* const target : targets) {
+    if (target->is_available()) std::ignore = co_await leader->wait_for(brief, *target);
   }
   co_return held;
 }

@@ -150,10 +150,6 @@ class ReplicaSet : public Member::Group {
   [[nodiscard]] Task<Peer*> prepare_switchover(const Context& context, const MoveOptions& options);
   /// Holds the clients' writes until `target` has all entries. After a success, the epoch must end.
   [[nodiscard]] Task<void> drain_into(const Context& context, const Peer& target);
-  /// Precedes a failover. If an operator replaces a primary that works, as after an automatic
-  /// failover, gives the targets a second to catch up. Writes wait while the result exists.
-  [[nodiscard]] asio::awaitable<std::shared_ptr<void>> drain_briefly(const Context& context,
-                                                                     const MoveOptions& options);
 
   /// Appends the first entry of `epoch` at the successor of `plan`, and starts its leader. `moves`
   /// counts the switchovers and failovers. The entry also writes `records`.
@@ -185,6 +181,13 @@ class ReplicaSet : public Member::Group {
   const Context background_ = Context(world_).with_cancel(stop_.token());
   TaskGroup loops_;
 };
+
+/// Precedes a failover. If an operator replaces a primary that works, as after an automatic
+/// failover, gives the targets a second to catch up. Writes wait while the result exists.
+/// `leader` may be null.
+[[nodiscard]] asio::awaitable<std::shared_ptr<void>> drain_briefly(const Context& context,
+                                                                   std::shared_ptr<Leader> leader,
+                                                                   const MoveOptions& options);
 
 /// Fails with unavailable if a read of the keys with `prefix` could show a write that another node
 /// may still undo. Such a write was in flight when this primary's previous epoch ended.

@@ -400,7 +400,7 @@ Result<void> NodeSet::Moves::check_automatic_failover() const {
 }
 
 Task<MoveReport> NodeSet::Moves::fail_over(const MoveOptions& options) {
-  const std::shared_ptr<void> held = co_await set_.drain_briefly(context(), options);
+  const std::shared_ptr<void> held = co_await drain_briefly(context(), set_.leader_, options);
   const auto describe = [this](const Context& limited, Peer& store) -> Task<LogState> {
     if (store.name() == from_.primary) co_return fail(primary_has_moved());
     co_return co_await store.describe(limited);

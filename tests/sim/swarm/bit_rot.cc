@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "replica/bodies.h"
 #include "sim/swarm/dice.h"
 #include "sim/swarm/operation.h"
 #include "sim/swarm/store_faults.h"
@@ -17,6 +16,8 @@ namespace godwit::swarm {
 namespace {
 
 using namespace std::chrono_literals;
+
+constexpr std::string_view kSpareKeys = ".godwit/bodies/";
 
 class RottingStore final : public ForwardingStore {
  public:
@@ -73,7 +74,7 @@ class RottingStore final : public ForwardingStore {
 /// its store has heard of its first copy.
 bool may_rot(const ListEntry& object) {
   const std::string& key = object.key;
-  const bool is_body = !key.starts_with(kOwnKeys) || key.starts_with(log::kSpareKeys);
+  const bool is_body = !key.starts_with(kOwnKeys) || key.starts_with(kSpareKeys);
   return is_body && object.size > 0 && !key.contains(kExisting);
 }
 
@@ -125,7 +126,7 @@ asio::awaitable<bool> BitRot::has_good_copy(const ListEntry& object) {
   if (plan_.has(Ingredient::refusals) && object.key.contains(kRefusedPrefix) &&
       RefusalRule::draw(plan_).calls == RefusalRule::Calls::reads)
     co_return false;
-  if (object.key.starts_with(log::kSpareKeys)) co_return co_await has_other_spare(object);
+  if (object.key.starts_with(kSpareKeys)) co_return co_await has_other_spare(object);
   for (const std::string& name : cluster_.options().stores) {
     if (name == victim_) continue;
     const Result<ObjectInfo> copy = co_await cluster_.store(name).head(context_, object.key);
@@ -146,7 +147,7 @@ asio::awaitable<bool> BitRot::has_other_spare(const ListEntry& spare) {
   };
   for (const std::string& name : cluster_.options().stores) {
     if (name == victim_) continue;
-    const auto spares = cluster_.store(name).list({.prefix = std::string(log::kSpareKeys)});
+    const auto spares = cluster_.store(name).list({.prefix = std::string(kSpareKeys)});
     if (std::ranges::any_of((co_await spares->next(context_)).value(), has_same_body)) {
       context_.world().mark("a bit of a spare flips");
       co_return true;

@@ -390,7 +390,8 @@ class Run {
     // A log that was deleted must first be rewritten.
     if (dice.chance(40) && loses_data_dir && !amnesia_.has_struck())
       co_await nemesis_.replace_process();
-    co_await (nemesis_.crashes() > 0 ? stores_.until_settled() : stores_.until_tidy());
+    auto settling = nemesis_.crashes() > 0 ? stores_.until_settled() : stores_.until_tidy();
+    co_await std::move(settling);
     // Only a scan finds a body that a dead process has staged under its key's name.
     co_await outsider_.scan();
     co_await stores_.until_tidy();
