@@ -63,7 +63,8 @@ class MeshGroup::Write {
       const Context limited = is_last ? context : context.with_timeout(patience);
       Result<Receipt> receipt = co_await attempt(limited, *store);
       if (receipt) {
-        lock.release();
+        // The next condition asks only a quorum, which must already include this write.
+        if (!options_.expected || !is_leaderless()) lock.release();
         // After a failure, the sweep of uploads finds the other stores' copies of the parts.
         group_.failures_.report({"delete the parts of an upload", store->name()},
                                 co_await store->track_keys(context, parts_));

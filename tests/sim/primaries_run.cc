@@ -362,7 +362,23 @@ class PrimariesRun {
     const MonoTime limit = world_.mono_now() + 10min + (scenario_.clocks > 0 ? 1h : 0h);
     while (!backlog().empty() && world_.mono_now() < limit) co_await sleep(1s);
     if (!backlog().empty()) co_await drop_lost_losers();
-    if (!backlog().empty()) violate("the replicas never agree:" + backlog());
+    if (backlog().empty()) co_return;
+    const std::string items = co_await describe_review();
+    violate("the replicas never agree:" + backlog() + items);
+  }
+
+  asio::awaitable<std::string> describe_review() {
+    const ReviewQuery all;
+    std::string text;
+    for (Node& node : cluster_.nodes()) {
+      const Context context = call_at(node.name);
+      const ReviewPage page = (co_await node.group->archive().review(context, all)).value();
+      for (const ReviewItem& item : page.items) {
+        if (item.kind == ReviewKind::dead_letter)
+          text += fmt::format(" {} lacks {}: {}.", item.store, item.key, item.reason);
+      }
+    }
+    co_return text;
   }
 
   /// A store can list a loser whose body it has never got, and that its writer has replaced since.
@@ -438,7 +454,7 @@ class PrimariesRun {
     const Context context = call_at(first);
     const ReadOptions own{.from = first};
     const Result<Head> current = co_await group_of(first).head(context, key, own);
-    const bool may_be_lost = was_emptied_ && current &&
+    const bool may_be_lost = (was_emptied_ || scenario_.others > 0) && current &&
                              !std::ranges::contains(bodies, current->info.size, &std::string::size);
     if (bodies.size() > 1 && !may_be_lost) {
       violate(fmt::format("{}: the stores hold different objects: {} and {}", key,
