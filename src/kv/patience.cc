@@ -32,6 +32,11 @@ class PatientDatabase final : public Database {
     if (std::optional<Cached> cached = get_cached(key)) return std::move(cached->value);
     return run([this, own = std::string(key)](Call&) { return remote_->get(own); });
   }
+  Result<void> prefetch(std::span<const std::string> keys) override {
+    return run([this, own = std::vector(keys.begin(), keys.end())](Call&) {
+      return remote_->prefetch(own);
+    });
+  }
   Result<void> write(const Batch& batch, Durability durability) override {
     return run([this, batch, durability](Call&) { return remote_->write(batch, durability); });
   }

@@ -120,6 +120,41 @@ Result<void> add_to(format::Block& block, const std::string& key,
   return {};
 }
 
+/// Returns the pending bodies of `key`, in the order of their IDs.
+Result<std::vector<Location>> find_pending(kv::Database& database, PendingKeys& pending,
+                                           const std::string& key) {
+  if (!pending.is_loaded) {
+    const kv::RowVisitor add = [&pending](std::string_view name, std::string_view /*value*/) {
+      pending.keys.emplace(name);
+      return kv::WalkStep();
+    };
+    const std::string all{kPending};
+    GODWIT_CHECK(database.walk(all, prefix_upper_bound(all), add));
+    pending.is_loaded = true;
+  }
+  const std::string prefix = pending_prefix(key);
+  std::vector<Location> bodies;
+  for (auto name = pending.keys.lower_bound(prefix);
+       name != pending.keys.end() && name->starts_with(prefix); ++name) {
+    GODWIT_TRY(const auto value, database.get(*name));
+    if (!value) continue;
+    GODWIT_TRY(bodies.emplace_back(), parse_value<Location>(*value));
+  }
+  return bodies;
+}
+
+/// Returns the database keys that applying `entries` reads.
+std::vector<std::string> keys_read_by(std::span<const Committed* const> entries) {
+  std::vector<std::string> keys;
+  for (const Committed* const piece : entries) {
+    for (const format::Row& row : piece->entry.rows()) {
+      keys.push_back(key_of(row));
+      if (row.has_body()) keys.push_back(kLocations + row.body().id());
+    }
+  }
+  return keys;
+}
+
 }  // namespace
 
 std::unexpected<Error> CatalogRows::miss() const {
@@ -279,7 +314,8 @@ class Catalog::Transaction {
   }
 
   /// Writes the changes, and adds the keys of the changed rows and locations to `changed`.
-  [[nodiscard]] Result<void> commit(kv::Durability durability, ChangedKeys& changed) {
+  [[nodiscard]] Result<void> commit(kv::Durability durability, ChangedKeys& changed,
+                                    PendingKeys& pending) {
     const CatalogRows before(database_, CatalogRows::Source::database);
     for (const auto& [prefix, change] : usage_changes_) {
       if (change == Usage()) continue;
@@ -291,9 +327,15 @@ class Catalog::Transaction {
     kv::Batch batch;
     for (auto& [key, value] : changes_) {
       if (!is_load && (key.front() == kRows || key.front() == kLocations)) changed.insert(key);
+      // A failed write may take effect.
+      if (key.front() == kPending && value) pending.keys.insert(key);
       value ? batch.put(key, *std::move(value)) : batch.erase(key);
     }
-    return batch.empty() ? Result<void>() : database_.write(batch, durability);
+    if (!batch.empty()) GODWIT_CHECK(database_.write(batch, durability));
+    for (const auto& [key, value] : changes_) {
+      if (key.front() == kPending && !value) pending.keys.erase(key);
+    }
+    return {};
   }
 
   bool is_load = false;
@@ -361,7 +403,7 @@ Task<void> Catalog::transact(const Context& context, std::function<Result<void>(
   co_return co_await run_blocking(context.world(), [&]() -> Result<void> {
     Transaction transaction(database_);
     GODWIT_CHECK(work(transaction));
-    return transaction.commit(durability, changed_);
+    return transaction.commit(durability, changed_, pending_);
   });
 }
 
@@ -394,6 +436,15 @@ asio::awaitable<void> Catalog::run_shared(World& world) {
   for (SharedWork* const each : works) each->result = result;
   is_sharing_ = false;
   shared_ended_.notify_all();
+}
+
+Task<void> Catalog::prefetch(const Context& context, std::span<const RowKey> rows) {
+  std::vector<std::string> keys;
+  for (const RowKey& row : rows) keys.push_back(key_of(row));
+  std::erase_if(keys,
+                [this](const std::string& key) { return database_.get_cached(key).has_value(); });
+  if (keys.empty()) co_return Result<void>();
+  co_return co_await run_blocking(context.world(), [&] { return database_.prefetch(keys); });
 }
 
 Task<OptionalRow> Catalog::find(const Context& context, const RowKey& key) {
@@ -429,6 +480,7 @@ Task<std::vector<std::string>> Catalog::apply(const Context& context,
                                               std::span<const Committed* const> passed) {
   std::vector<std::string> keys;
   GODWIT_CO_CHECK(co_await transact(context, [&](Transaction& transaction) -> Result<void> {
+    if (is_remote()) GODWIT_CHECK(database_.prefetch(keys_read_by(entries)));
     for (std::size_t first = 0, end = 1; end <= entries.size(); ++end) {
       if (entries[end - 1]->entry.continues()) continue;
       GODWIT_CHECK(transaction.apply(entries.subspan(first, end - first), keys));
@@ -451,7 +503,7 @@ Task<KeyState> Catalog::state_of(const Context& context, const std::string& key)
   GODWIT_CO_CHECK(
       co_await transact_together(context, [&](Transaction& /*unchanged*/) -> Result<void> {
         const CatalogRows rows(database_, CatalogRows::Source::database);
-        GODWIT_TRY(state.bodies, read_below<Location>(database_, pending_prefix(key)));
+        GODWIT_TRY(state.bodies, find_pending(database_, pending_, key));
         GODWIT_TRY(state.row, rows.find({.key = key}));
         if (!state.row) return {};
         const std::string& id = state.row->body().id();
@@ -501,6 +553,18 @@ Task<void> Catalog::relocate(const Context& context, std::span<const Location> b
       GODWIT_ASSERT(body.role() == Location::OBSOLETE);
       GODWIT_CHECK(transaction.forget(body.id()));
     }
+    return {};
+  });
+}
+
+Task<void> Catalog::announce(const Context& context, const Location& body, bool may_get_name) {
+  co_return co_await transact_together(context, [&](Transaction& transaction) -> Result<void> {
+    GODWIT_TRY(const auto known, transaction.get<Location>(kLocations + body.id()));
+    if (known && known->role() != Location::OBSOLETE) return {};
+    if (!may_get_name) return transaction.forget(body.id());
+    Location announced = body;
+    announced.set_is_pending(true);
+    transaction.put(announced, known);
     return {};
   });
 }

@@ -88,6 +88,12 @@ struct KeyState {
   std::vector<format::Location> bodies;
 };
 
+/// The database keys of the pending bodies, which save a scan per install. May have further keys.
+struct PendingKeys {
+  std::set<std::string> keys;
+  bool is_loaded = false;
+};
+
 /// The database keys of changed rows and locations.
 using ChangedKeys = std::set<std::string>;
 
@@ -116,6 +122,11 @@ class Catalog {
     GODWIT_CO_TRY(const KeyLocks::Held turn, co_await writers_.acquire(context, {}));
     co_return co_await read(context, std::move(query));
   }
+
+  /// Returns true if each read costs a round trip, and no crash undoes a change.
+  [[nodiscard]] bool is_remote() const { return database_.is_remote(); }
+  /// Brings `rows` into the cache of a remote catalog, with one round trip.
+  [[nodiscard]] Task<void> prefetch(const Context& context, std::span<const RowKey> rows);
 
   [[nodiscard]] Task<OptionalRow> find(const Context& context, const RowKey& key);
   /// Returns up to `max_rows` rows of a table whose names have `prefix` and follow `start_after`.
@@ -154,6 +165,10 @@ class Catalog {
   [[nodiscard]] Task<void> relocate(const Context& context,
                                     std::span<const format::Location> bodies,
                                     std::span<const format::Location> forgotten = {});
+  /// Records that `body` may get its key's name before an entry mentions the body, or withdraws
+  /// that record. Does nothing once a row has the body.
+  [[nodiscard]] Task<void> announce(const Context& context, const format::Location& body,
+                                    bool may_get_name);
 
   // For opening a store, and for checkpoints.
 
@@ -207,6 +222,7 @@ class Catalog {
   bool is_sharing_ = false;
   Signal shared_ended_;
   ChangedKeys changed_;  ///< guarded by `writers_`
+  PendingKeys pending_;  ///< likewise
 };
 
 }  // namespace godwit::log

@@ -115,7 +115,9 @@ Task<bool> NamedBodies::may_revive(const Context& context,
     visit_ids(piece->entry, [&](const std::string& id) {
       const Named& named = named_.at(id);
       const bool is_inline = named.staged && named.staged->is_inline();
-      if (named.state != State::stored && !is_inline) ids.push_back(id);
+      // No pass runs for a key while a staged body has its name.
+      const bool has_name = named.staged && named.staged->location.has_name();
+      if (named.state != State::stored && !is_inline && !has_name) ids.push_back(id);
     });
   }
   if (ids.empty()) co_return false;

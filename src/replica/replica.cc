@@ -211,9 +211,12 @@ Task<void> Replica::assemble(const Context& context, const OpenedLog& log) {
 Task<void> Replica::start(const Context& context, const OpenedLog& log, bool has_marker) {
   GODWIT_CO_TRY(const std::vector<Location> pending, co_await catalog_.pending(context));
   for (const Location& body : pending) installer_->inherit(body.key());
-  loops_.spawn(discard_late_spares(log.tail.checkpoint.first_unlisted_spare()));
-  // Only a listing finds the bodies that were staged under their names, and never got an entry.
-  if (installer_->late_until() > world_.mono_now() || journal_->notes().needs_scan())
+  // Only a listing finds the bodies that were staged under their names, and never got an entry,
+  // unless the catalog has their announcements. A scan ends with a sweep of all spares.
+  const bool knows_names = catalog_.is_remote() && log.origin == CatalogOrigin::kept;
+  loops_.spawn(discard_late_spares(knows_names ? "" : log.tail.checkpoint.first_unlisted_spare()));
+  if ((installer_->late_until() > world_.mono_now() && !knows_names) ||
+      journal_->notes().needs_scan())
     GODWIT_CO_CHECK(request_scan());
   if (log.origin == CatalogOrigin::ahead) {
     GODWIT_CO_CHECK(co_await rewrite_log(context));
@@ -591,8 +594,9 @@ Task<void> Replica::close(const Context& context) {
   const Duration late = installer_->late_until() - world_.mono_now();
   // Only this process may know the names that a late request can still write, and the spares that
   // await their deletion.
-  if (late > Duration() || bodies_->next_deletion() != kNoDeadline)
-    std::ignore = request_scan();  // `close` returns any error.
+  const bool is_tidy =
+      late > Duration() ? catalog_.is_remote() : bodies_->next_deletion() == kNoDeadline;
+  if (!is_tidy) std::ignore = request_scan();  // `close` returns any error.
   const WallTime late_until = late > Duration() ? world_.wall_now() + late : WallTime();
   const Result<void> closed = co_await run_->close(late_until);
   co_return finished ? closed : finished;

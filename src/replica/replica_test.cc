@@ -75,6 +75,42 @@ TEST_F(ReplicaTest, a_failing_catalog_loses_no_version) {
     EXPECT_EQ(finish(node.versions(fmt::format("k{}", i))), Versions({"new", kLarge + "old"})) << i;
 }
 
+/// Passes for a database in PostgreSQL.
+class RemoteDatabase final : public kv::Database {
+ public:
+  explicit RemoteDatabase(std::unique_ptr<kv::Database> inner) : inner_(std::move(inner)) {}
+
+  std::string_view url() const override { return "postgres://test"; }
+  Result<std::optional<std::string>> get(std::string_view key) override { return inner_->get(key); }
+  Result<void> write(const kv::Batch& batch, kv::Durability /*durability*/) override {
+    return inner_->write(batch, kv::Durability::now);
+  }
+  Result<std::vector<kv::Row>> scan(const kv::Range& range) override { return inner_->scan(range); }
+
+ private:
+  const std::unique_ptr<kv::Database> inner_;
+};
+
+TEST_F(ReplicaTest, the_next_owner_of_a_remote_catalog_removes_a_staged_object_without_a_scan) {
+  wrap_database = [](auto inner) { return std::make_unique<RemoteDatabase>(std::move(inner)); };
+  Node& first = start();
+  write(first, "k1", Verb::put, kLarge + "committed");
+  const Metadata none;
+  const Destination to{"k2", none, first.replica->new_id("k2")};
+  transfer::PrefetchedBody bytes{.begun = kLarge + "staged", .is_whole = true};
+  finish(first.replica->stage(context, to, bytes))
+      .value()
+      .object->keep();  // The process dies here.
+  std::ignore = finish(kill(first));
+  ASSERT_EQ(objects().size(), 2);
+
+  Node& second = start();
+  EXPECT_FALSE(second.replica->is_scan_due());
+  ASSERT_TRUE(finish(context.sleep(5min)));
+  EXPECT_THAT(objects(), ElementsAre(Pair("k1", kLarge + "committed")));
+  EXPECT_THAT(finish(second.replica->catalog().pending(context)).value(), IsEmpty());
+}
+
 TEST_F(ReplicaTest, a_body_that_is_staged_twice_keeps_one_spare) {
   Node& node = start();
   const Metadata none;

@@ -133,6 +133,7 @@ class Machine {
 
   Task<void> start(Node& node) {
     GODWIT_CO_TRY(node.database, engine.open(std::to_string(disk), {}));
+    if (wrap_database) node.database = wrap_database(std::move(node.database));
     auto replica = co_await Replica::open(context, {node.store, *node.database, failures}, options);
     if (!replica) node.database.reset();
     GODWIT_CO_TRY(node.replica, std::move(replica));
@@ -182,6 +183,7 @@ class Machine {
   Context context{world};
   std::unique_ptr<Store> store = make_memory_store(world, "store");
   kv::SimEngine engine{[this] { return world.random(); }};
+  std::function<std::unique_ptr<kv::Database>(std::unique_ptr<kv::Database>)> wrap_database;
   bool awaits_adoption = true;
   int disk = 0;  ///< A new number gives the next process an empty catalog.
   FailureLog failures{world, null_log()};

@@ -135,6 +135,17 @@ asio::awaitable<void> Sequencer::decide_queued() {
   }
   std::span<Write* const> undecided = writes;
   const Context unlimited(world_);
+  if (parts_.catalog.is_remote() && writes.size() > 1) {
+    std::vector<RowKey> rows;
+    for (const Write* const write : writes) {
+      for (const StagedBody& body : write->bodies) {
+        rows.push_back({.key = body.location.key()});
+        if (options_.keeps_tombstones) rows.push_back({format::DELETED, body.location.key()});
+      }
+    }
+    // After an error, each decision fails on its own.
+    std::ignore = co_await parts_.catalog.prefetch(unlimited, rows);
+  }
   std::ignore = co_await parts_.catalog.read(unlimited, [&](const CatalogRows& stored) {
     decide(stored, undecided, last);
     return true;

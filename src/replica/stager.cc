@@ -79,6 +79,10 @@ Task<PutResult> Stager::upload(const Context& context, const Destination& to,
     if (taken) name.reset();
   }
   if (name) {
+    location.set_size(bytes.is_whole ? bytes.begun.size() : bytes.rest.size.value_or(0));
+    // The next owner of a shared catalog then needs no scan in order to find the object.
+    const bool announces = parts_.catalog.is_remote();
+    if (announces) GODWIT_CO_CHECK(co_await parts_.catalog.announce(context, location, true));
     const Condition condition =
         parts_.store.capabilities().put_if_absent ? Condition::absent : Condition::none;
     const auto request = [&](const Context& guarded) {
@@ -86,7 +90,6 @@ Task<PutResult> Stager::upload(const Context& context, const Destination& to,
                                 {metadata, condition});
     };
     auto written = co_await installer.change_name(context, location.key(), request);
-    location.set_size(bytes.is_whole ? bytes.begun.size() : bytes.rest.size.value_or(0));
     if (written) {
       location.set_has_name(true);
       location.set_store_etag(written->etag);
@@ -96,6 +99,8 @@ Task<PutResult> Stager::upload(const Context& context, const Destination& to,
     const bool is_rejected = written.error().outcome() == Outcome::not_applied;
     // The installer will recognize the body after a late arrival, and delete the body.
     if (!is_rejected) installer.abandon(location);
+    if (is_rejected && announces)
+      GODWIT_CO_CHECK(co_await parts_.catalog.announce(context, location, false));
     // The name is taken or refused, which need not concern the client.
     const bool tries_spare =
         is_rejected && bytes.is_whole && !parts_.run.error() && context.check();

@@ -14,7 +14,7 @@ from support import relay
 from support.commands import unwrapped
 from support.daemon import GROUP, paths_below
 from support.fake_s3 import FakeS3, refuse
-from support.gateway import KEY, SECRET, noise, raises_s3_error
+from support.gateway import KEY, SECRET, client_of, noise, raises_s3_error
 from support.minio import Minio
 from support.plain_files import installed
 from support.ports import reserve_port
@@ -327,10 +327,13 @@ class TestSeveralNodes:
         assert [node.stop() for node in group.nodes] == [0, 0, 0]
 
     @pytest.mark.parametrize("others", [("nyc",), ()], ids=["two regions", "one region"])
-    def test_a_takeover_needs_no_epoch(self, make_group, others):
+    def test_a_takeover_needs_no_epoch_and_no_scan(self, make_group, others):
         group = make_group(others=others, group=SEMI_SYNC * len(others)).start()
         group.create_buckets()
         victim, survivor = group.fra
+        store = client_of(group.minio.url, Minio.ACCESS_KEY, Minio.SECRET_KEY)
+        for bucket in BUCKETS:  # A scan would import these objects.
+            store.put_object(Bucket=Minio.BUCKET, Key=f"{bucket}/unscanned", Body=b"x")
         s3 = group.nodes[-1].s3()
         for fault in (signal.SIGKILL, signal.SIGSTOP, signal.SIGTERM):
             write_everywhere(victim.s3(), b"old")
@@ -350,6 +353,7 @@ class TestSeveralNodes:
                 assert body == fault.name.encode()
             group.wait_settled()
         assert survivor.status()["epoch"] == 1
+        assert {s3.list_objects_v2(Bucket=bucket)["KeyCount"] for bucket in BUCKETS} == {1}
 
     def test_a_location_survives_a_takeover_with_its_reloaded_settings(self, make_group):
         group = make_group(shards=2, group=SEMI_SYNC)
