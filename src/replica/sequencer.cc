@@ -116,6 +116,10 @@ Task<void> Sequencer::drain(const Context& context) {
 /// Decides and appends all queued writes, with at most one job on the blocking pool.
 asio::awaitable<void> Sequencer::decide_queued() {
   is_deciding_ = true;
+  // Under load, the entries wait for the next segment anyway, and can share one read meanwhile.
+  constexpr Duration kGatherTime = std::chrono::milliseconds(4);
+  if (parts_.catalog.is_remote() && parts_.journal.unapplied() > 0)
+    std::ignore = co_await world_.sleep_until(world_.mono_now() + kGatherTime, CancelToken());
   Position last{epoch_.value_or(Epoch()), parts_.journal.received().end().index};
   if (std::exchange(tail_epoch_, last.epoch) != last.epoch) tail_.clear();
   const std::uint64_t applied = parts_.journal.applied().end().index;
