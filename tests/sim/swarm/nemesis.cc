@@ -186,7 +186,9 @@ asio::awaitable<void> Nemesis::crash(Node& node, Crash how, Dice& dice) {
   if (double& late = cluster_.options().late; late > 0 && dice.chance(50)) {
     // The last writes of the process arrive after its death.
     const double usual = std::exchange(late, 1);
-    co_await wait_until(now() + dice.between(0ms, 200ms));
+    // `wait_until` could start a joining node, which would wait for a response forever.
+    const MonoTime end = world_.mono_now() + dice.between(0ms, 200ms);
+    (co_await world_.sleep_until(end, CancelToken())).value();
     late = usual;
   }
   if (!node.disk) co_return co_await cluster_.kill(node, how);
