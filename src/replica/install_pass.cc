@@ -68,7 +68,8 @@ struct BlockPatcher {
     Result<GetResult> object = no_such_object();
     if (side == Side::own) object = co_await bodies.open(context, content, body, rest);
     if (side == Side::others) object = co_await others.open(context, content, rest);
-    if (!object && is_unreadable(object.error()))
+    // If no other store has the body, the own copy may still be readable by now.
+    if (!object && (is_unreadable(object.error()) || replica::is_not_found(object)))
       co_return co_await change_sides(rest, object.error());
     if (object)
       object->body = std::make_unique<ResumingBody>(std::move(object->body), rest, change_sides);
