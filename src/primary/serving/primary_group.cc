@@ -93,12 +93,21 @@ std::vector<TargetAck> acks_of(Leader& leader, const Result<std::uint64_t>& inde
   return acks;
 }
 
+std::optional<RowKey> new_marker_in(const format::Entry& entry) {
+  for (const format::Row& row : entry.rows()) {
+    if (!row.is_tombstone() && row.attributes().is_delete_marker()) return RowKey::of(row);
+  }
+  return std::nullopt;
+}
+
 /// Returns true if the key of a put or a delete is in the state that `write` has aimed at.
-asio::awaitable<bool> has_result(const Context& context, Replica& primary,
-                                 const ClientWrite& write) {
-  const RowKey name{.key = write.key};
+asio::awaitable<bool> has_result(const Context& context, Replica& primary, const ClientWrite& write,
+                                 const std::optional<RowKey>& marker) {
+  // The key may be absent although the new epoch has undone the write's delete marker.
+  const RowKey name = marker.value_or(RowKey{.key = write.key});
   const Result<OptionalRow> row = co_await primary.catalog().find(context, name);
   if (!row || !replica::kind_of(write.key).is_user_data) co_return false;
+  if (marker) co_return row->has_value();
   if (!*row) co_return is_any<replica::Delete>(write.operation);
   co_return write.content.has_body() && (*row)->body().id() == write.content.body().id();
 }
@@ -363,9 +372,11 @@ Task<Receipt> PrimaryGroup::write(const Context& context, Leader& leader, const 
   const ClientWrite request{key, operation, options, content, subscriptions};
   Receipt receipt;
   Position entry;
+  std::optional<RowKey> marker;
   const auto decision = [&](Draft& draft) -> Result<void> {
     entry = from_message(draft.entry.position());
     GODWIT_TRY(receipt, decide(draft, request));
+    marker = new_marker_in(draft.entry);
     if (amend) GODWIT_CHECK(amend(draft));
     const Result<void> admitted = leader.check_loss();
     if (admitted) return admitted;
@@ -394,7 +405,7 @@ Task<Receipt> PrimaryGroup::write(const Context& context, Leader& leader, const 
     if (!replica().journal().received().contains(entry) && stream.is_unread()) {
       auto again = co_await write(context, *next, key, operation, options, stream, amend);
       if (again || again.error().outcome() != Outcome::not_applied) co_return again;
-    } else if (co_await has_result(context, replica(), request)) {
+    } else if (co_await has_result(context, replica(), request, marker)) {
       receipt.version.region = next->primary().options().replica.region;
       GODWIT_CO_CHECK(
           co_await await_install(context, *stores_, *next, key, next->last_visible().index, mode));
