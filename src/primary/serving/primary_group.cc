@@ -93,6 +93,11 @@ std::vector<TargetAck> acks_of(Leader& leader, const Result<std::uint64_t>& inde
   return acks;
 }
 
+void report_missing_acks(Events& events, const std::string& key, const Error& error) {
+  if (error.code() == Code::timed_out && error.outcome() != Outcome::not_applied)
+    events.emit({.type = EventType::insufficient_acks, .key = key, .message = error.message()});
+}
+
 std::optional<RowKey> new_marker_in(const format::Entry& entry) {
   for (const format::Row& row : entry.rows()) {
     if (!row.is_tombstone() && row.attributes().is_delete_marker()) return RowKey::of(row);
@@ -392,10 +397,7 @@ Task<Receipt> PrimaryGroup::write(const Context& context, Leader& leader, const 
         {"repeat a put after a move", leader.primary().name()},
         co_await stream.restart(context, *leader.primary().replica(), std::move(bodies.back())));
   }
-  if (!index && index.error().code() == Code::timed_out && context.check() &&
-      index.error().outcome() != Outcome::not_applied)
-    events_.emit(
-        {.type = EventType::insufficient_acks, .key = key, .message = index.error().message()});
+  if (!index && context.check()) report_missing_acks(events_, key, index.error());
   // No SDK repeats the write of a library, which therefore learns its fate from the next primary.
   const bool awaits_fate = !index && index.error().outcome() == Outcome::unknown &&
                            options_.waits_for_installs && mode == stores_->policy().mode;
