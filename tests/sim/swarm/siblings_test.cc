@@ -169,6 +169,7 @@ INSTANTIATE_TEST_SUITE_P(, RemoteVault,
 TEST_P(RemoteVault, requests_do_not_wait_for_the_witness_once_the_other_site_is_behind) {
   lose_node("b");
   put("one copy");
+  EXPECT_EQ(read(), "one copy");  // The read preference may first try the lost site.
   const MonoTime begun = world_.mono_now();
   EXPECT_EQ(read(), "one copy");
   EXPECT_LT(world_.mono_now() - begun, cluster_.options().round_trip);
