@@ -128,6 +128,12 @@ class MeshStore::Merge {
       auto* const sent = is_sent ? &**bytes : nullptr;
       GODWIT_CO_CHECK(co_await fetch(version.row, &version == &next.versions.front(), sent));
     }
+    if (fetched_.has_hole && !own_.versions.empty()) {
+      // Retaining a version that is a hole itself would only leave a dead letter.
+      const std::string& id = own_.versions.front().row.body().id();
+      GODWIT_CO_TRY(const auto body, co_await replica_->catalog().locate(context_, id));
+      fetched_.has_hole = !body || !body->is_missing();
+    }
     bool has_changed = false;
     const auto decision = [&](log::Draft& draft) {
       Result<void> decided = decide_merge(draft, store_.rules_, offer_, fetched_);
