@@ -88,6 +88,14 @@ Result<void> change_record(Draft& draft, const std::function<void(format::EpochR
   return {};
 }
 
+/// Returns true if the target of `feed` may have refused only the key's name, and would take the
+/// body as a spare. One client's key must not cost a target its standing.
+bool may_concern_name(const Error& error, const Feed& feed) {
+  const Code code = error.code();
+  return feed.target().is_available() && code != Code::timed_out && code != Code::cancelled &&
+         code != Code::throttled && code != Code::no_space;
+}
+
 }  // namespace
 
 Result<void> end_write_pause(Draft& draft) {
@@ -361,6 +369,13 @@ Task<StagedBody> Leader::stage_at_once(const Context& context, const Destination
 
   if (!result) co_return fail(std::move(result).error().with(Outcome::not_applied));
 
+  for (Copy& copy : std::span(copies).subspan(1)) {
+    if (copy.result || !to.is_current || !may_concern_name(copy.result.error(), *copy.feed))
+      continue;
+    const Destination spare{to.key, to.metadata, to.id, /*is_current=*/false};
+    copy.result = co_await pass_on(context, replica(), *result, spare, *copy.feed,
+                                   std::bind_front(gives_way, copy.feed));
+  }
   Error lack(Code::unavailable, kNotTaken);
   const auto count = [&](const Copy& copy) {
     if (copy.result) {

@@ -41,6 +41,18 @@ TEST_F(Group, a_request_resumes_the_checks_of_an_idle_primary_even_during_an_app
   EXPECT_EQ(set->local().name(), "b");
 }
 
+TEST_F(Group, a_stream_whose_name_the_target_refuses_does_not_prevent_a_failover) {
+  policy.degrades = true;
+  start({"a", "b"});
+  sleep(5s);
+  view("b").conditions = {.refused_key = "k"};
+  ASSERT_TRUE(finish(put("k", kLarge + "refused", /*is_streamed=*/true)));
+  set_away("a", true);
+  sleep(1min);
+  EXPECT_EQ(set->local().name(), "b");
+  EXPECT_EQ(read({.key = "k"}), kLarge + "refused");
+}
+
 TEST_F(Group, an_incomplete_new_target_does_not_prevent_a_failover) {
   start({"a", "b"});
   ASSERT_TRUE(finish(put("k", kLarge + "old")));
