@@ -88,12 +88,25 @@ Result<void> change_record(Draft& draft, const std::function<void(format::EpochR
   return {};
 }
 
-/// Returns true if the target of `feed` may have refused only the key's name, and would take the
-/// body as a spare. One client's key must not cost a target its standing.
-bool may_concern_name(const Error& error, const Feed& feed) {
-  const Code code = error.code();
-  return feed.target().is_available() && code != Code::timed_out && code != Code::cancelled &&
-         code != Code::throttled && code != Code::no_space;
+/// Repeats a failed `copy` if its target may have refused only the key's name. One client's key
+/// must not cost a target its standing.
+asio::awaitable<void> offer_as_spare(const Context& context, Replica& primary,
+                                     const StagedBody& body, const Destination& to, Copy& copy,
+                                     std::function<bool(const Feed*)> gives_way) {
+  if (copy.result || !to.is_current || !copy.feed->target().is_available()) co_return;
+  const Code code = copy.result.error().code();
+  if (code == Code::timed_out || code == Code::cancelled || code == Code::throttled ||
+      code == Code::no_space)
+    co_return;
+  const Destination spare{to.key, to.metadata, to.id, /*is_current=*/false};
+  copy.result = co_await pass_on(context, primary, body, spare, *copy.feed,
+                                 std::bind_front(gives_way, copy.feed));
+}
+
+std::size_t count_holders(const Need& need, const StagedBody& body) {
+  return count_feeds(need.feeds, [&body](const Feed* feed) {
+    return body.copies.contains(feed->target().name());
+  });
 }
 
 }  // namespace
@@ -369,13 +382,8 @@ Task<StagedBody> Leader::stage_at_once(const Context& context, const Destination
 
   if (!result) co_return fail(std::move(result).error().with(Outcome::not_applied));
 
-  for (Copy& copy : std::span(copies).subspan(1)) {
-    if (copy.result || !to.is_current || !may_concern_name(copy.result.error(), *copy.feed))
-      continue;
-    const Destination spare{to.key, to.metadata, to.id, /*is_current=*/false};
-    copy.result = co_await pass_on(context, replica(), *result, spare, *copy.feed,
-                                   std::bind_front(gives_way, copy.feed));
-  }
+  for (Copy& copy : std::span(copies).subspan(1))
+    co_await offer_as_spare(context, replica(), *result, to, copy, gives_way);
   Error lack(Code::unavailable, kNotTaken);
   const auto count = [&](const Copy& copy) {
     if (copy.result) {
@@ -386,10 +394,7 @@ Task<StagedBody> Leader::stage_at_once(const Context& context, const Destination
     lack = not_taken(copy.result.error());
   };
   const auto suffices = [&] {
-    const auto has_copy = [&](Feed* feed) {
-      return result->copies.contains(feed->target().name());
-    };
-    return count_feeds(need.feeds, has_copy) >= need.count || stop_.token().cancelled();
+    return count_holders(need, *result) >= need.count || stop_.token().cancelled();
   };
   const auto is_untried = [&copies](Feed* feed) {
     return feed->is_in_sync() && std::ranges::count(copies, feed, &Copy::feed) == 0;
