@@ -223,7 +223,7 @@ def plan_runs(dice, is_full):
 
     The first run reaches both regions, because a new group knows nothing of an unreachable store.
     """
-    faults = [(None, "stored"), ("PRIMARY", None), (None, "stored")]
+    faults = [("PRIMARY", None), (None, "stored"), (None, "stored"), ("PRIMARY", None)]
     if is_full:
         faults = [(dice.choice([None, None, "PRIMARY", "SECONDARY"]),
                    dice.choice(["opened", "stored", "deleted"]) if dice.random() < 0.3 else None)

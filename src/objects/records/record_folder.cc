@@ -104,9 +104,18 @@ Task<bool> RecordFolder::fetch_page(Duration max_wait) {
     // has yet to copy. So ask for each record that the listing does not show.
     for (const auto& [name, value] : values_) unconfirmed_.try_emplace(name, 0);
   }
+  // A concurrent response, perhaps an older one, keeps `apply` from taking such a value.
+  const auto is_disputed = [&](const group::RecordValue& record) {
+    const auto since = unconfirmed_.find(record.name);
+    if (since == unconfirmed_.end() || since->second <= requested) return false;
+    const auto known = values_.find(record.name);
+    return known == values_.end() ? record.value.has_value() : known->second != record.value;
+  };
+  const bool asks_again =
+      max_wait == Duration::zero() && std::ranges::any_of(changes.records, is_disputed);
   for (group::RecordValue& record : changes.records) apply(std::move(record), requested);
   if (cursor_ == query.cursor) cursor_ = changes.cursor;
-  co_return changes.has_more || has_unlisted();
+  co_return changes.has_more || has_unlisted() || asks_again;
 }
 
 /// Applies a value from the response to a request that was sent in the generation `requested`.
