@@ -129,7 +129,7 @@ class MeshStore::Merge {
       GODWIT_CO_CHECK(co_await fetch(version.row, &version == &next.versions.front(), sent));
     }
     if (fetched_.has_hole && !own_.versions.empty()) {
-      // Retaining a version that is a hole itself would only leave a dead letter.
+      // Retaining a version without a body would only leave a dead letter.
       const std::string& id = own_.versions.front().row.body().id();
       GODWIT_CO_TRY(const auto body, co_await replica_->catalog().locate(context_, id));
       fetched_.has_hole = !body || !body->is_missing();

@@ -104,7 +104,7 @@ Task<bool> RecordFolder::fetch_page(Duration max_wait) {
     // has yet to copy. So ask for each record that the listing does not show.
     for (const auto& [name, value] : values_) unconfirmed_.try_emplace(name, 0);
   }
-  // A concurrent response, perhaps an older one, keeps `apply` from taking such a value.
+  // `apply` skips a record that a concurrent response has changed, even if that response is older.
   const auto is_disputed = [&](const group::RecordValue& record) {
     const auto since = unconfirmed_.find(record.name);
     if (since == unconfirmed_.end() || since->second <= requested) return false;
