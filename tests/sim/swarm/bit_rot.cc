@@ -127,10 +127,15 @@ asio::awaitable<bool> BitRot::has_good_copy(const ListEntry& object) {
       RefusalRule::draw(plan_).calls == RefusalRule::Calls::reads)
     co_return false;
   if (object.key.starts_with(kSpareKeys)) co_return co_await has_other_spare(object);
+  // A client's copy has the ETag of an older version, but is another body.
+  const auto id_of = [](Result<ObjectInfo> stored) {
+    return stored ? stored->metadata.user[kBodyMetadata] : "";
+  };
+  const std::string id = id_of(co_await cluster_.store(victim_).head(context_, object.key));
   for (const std::string& name : cluster_.options().stores) {
     if (name == victim_) continue;
     const Result<ObjectInfo> copy = co_await cluster_.store(name).head(context_, object.key);
-    if (copy && copy->etag == object.etag) co_return true;
+    if (copy && copy->etag == object.etag && id_of(copy) == id) co_return true;
   }
   co_return false;
 }

@@ -152,6 +152,9 @@ asio::awaitable<void> MemberChange::reload(Node& node) {
 bool MemberChange::is_dropped_everywhere(const std::string& group) const {
   return std::ranges::all_of(cluster_.nodes(), [&](const Node& node) {
     if (node.name == leaving_ || node.config.empty()) return true;
+    // A node that has just started lists only its config, until it has learned the group's state.
+    const GroupState* const state = node.is_up ? node.runner(group).state() : nullptr;
+    if (state != nullptr && state->epoch == 0) return false;
     return node.is_up && !sim::has_store(node.runner(group).replicas().status(), leaving_);
   });
 }
