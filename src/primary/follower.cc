@@ -428,14 +428,15 @@ bool Follower::is_committed(const format::Row& row) const {
 /// Returns true if the body of `row` becomes a hole, because its copies keep failing while both
 /// stores work. The installer keeps trying.
 bool Follower::gives_up(const format::Row& row, const Error& error) {
-  constexpr int kMaxAttempts = 8;
+  // All commits may be waiting. The first attempts give the health checks time to find an outage.
+  const int max_attempts = is_lasting(error) ? 3 : 8;
   int& failures = failed_copies_[row.body().id()];
   if (!may_make_hole(error)) return false;
   for (Peer* const store : {&parts_.primary(), &parts_.self}) {
     if (!store->is_available()) return false;
     if (error.code() != Code::not_found) store->check_soon();
   }
-  if (++failures < kMaxAttempts) return false;
+  if (++failures < max_attempts) return false;
   if (is_committed(row)) return true;
   ++failed_bodies_;  // With `degrade`, the primary then commits without this target.
   parts_.on_change();

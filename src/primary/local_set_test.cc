@@ -53,6 +53,20 @@ TEST_F(Group, a_stream_whose_name_the_target_refuses_does_not_prevent_a_failover
   EXPECT_EQ(read({.key = "k"}), kLarge + "refused");
 }
 
+TEST_F(Group, a_body_that_the_successor_refuses_to_read_stalls_the_writes_only_briefly) {
+  start({"a", "b", "c"});
+  sleep(5s);
+  view("c").conditions = {.put_delay = 1h, .slow_prefix = "k"};
+  view("a").conditions = view("b").conditions = {.denied_key = "k"};
+  ASSERT_TRUE(finish(put("k", kLarge + "only at a and b")));
+  set_away("a", true);
+  while (set->local().name() != "b") sleep(100ms);
+  const MonoTime begun = world.mono_now();
+  ASSERT_TRUE(finish(put("j", "next")));
+  EXPECT_LT(world.mono_now() - begun, 4s) << "simulated time";
+  view("c").conditions = {};
+}
+
 TEST_F(Group, an_incomplete_new_target_does_not_prevent_a_failover) {
   start({"a", "b"});
   ASSERT_TRUE(finish(put("k", kLarge + "old")));

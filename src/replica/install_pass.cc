@@ -21,12 +21,6 @@ constexpr Duration kMaxRefusalPause = std::chrono::minutes(10);
 /// Writers and initial syncs wait for that verdict.
 constexpr std::uint32_t kAttemptsBeforeRefusal = 4;
 
-/// Returns true if a retry of the request is unlikely to succeed soon.
-bool is_lasting(const Error& error) {
-  return error.code() == Code::invalid_argument || error.code() == Code::permission_denied ||
-         error.code() == Code::corrupted || error.code() == Code::unsupported;
-}
-
 /// Reads `body` to its end. Returns false if the body fails its verification.
 Task<bool> is_intact(Body& body) {
   Bytes size = 0;

@@ -20,6 +20,11 @@ MonoTime next_burst(World& world) {
 
 }  // namespace
 
+bool is_lasting(const Error& error) {
+  return error.code() == Code::invalid_argument || error.code() == Code::permission_denied ||
+         error.code() == Code::corrupted || error.code() == Code::unsupported;
+}
+
 Error lost_body() {
   return Error(Code::corrupted, "the store has lost the object's data")
       .with_hint("put the object back from a backup, or delete its key");

@@ -37,6 +37,8 @@ struct Finding {
   bool is_held = false;         ///< An earlier review has left the delete to an operator.
 };
 
+/// Returns true if a retry of the request is unlikely to succeed soon.
+[[nodiscard]] bool is_lasting(const Error& error);
 /// Returns the error for a body that is nowhere in the store.
 [[nodiscard]] Error lost_body();
 /// Makes sure that a store's refusal of an object does not look like a fault of the client or of

@@ -21,6 +21,7 @@ class ProcessStore final : public ForwardingStore {
     std::string slow_prefix = {};     ///< `put_delay` applies to these keys.
     std::string full_key = {};        ///< Puts and copies to this key fail with no_space.
     std::string bad_sector_key = {};  ///< Gets of this key fail as after EIO, until the next put.
+    std::string denied_key = {};      ///< Gets of this key fail with permission_denied.
     bool is_dead = false;
   };
 
@@ -46,6 +47,7 @@ class ProcessStore final : public ForwardingStore {
                       const GetOptions& options) override {
     ++gets;
     if (key == conditions.unreadable_key) co_return fail(Code::unavailable, "injected");
+    if (key == conditions.denied_key) co_return fail(Code::permission_denied, "injected");
     if (key == conditions.bad_sector_key)
       co_return fail(Error(Code::unavailable, "injected").with(Retry::never));
     co_return co_await delayed(context, shared_.get(context, key, options));
