@@ -88,6 +88,8 @@ TEST_F(MultiPrimary, a_losing_version_is_kept_and_can_be_restored) {
   EXPECT_TRUE(eventually([&] { return bodies("k") == "late|late|early"; })) << bodies("k");
   ASSERT_TRUE(store_->resume("fra1"));
   EXPECT_TRUE(eventually([&] { return bodies("k") == "late|late|late"; })) << bodies("k");
+  // A store that learns of the loser only after the restore would list that version again.
+  ASSERT_TRUE(eventually([&] { return is_caught_up(); }));
   const auto kept = review("fra1");
   ASSERT_EQ(kept.size(), 1U);
   EXPECT_EQ(kept.front().key, "k");
