@@ -144,6 +144,9 @@ struct GroupSettings {
   Duration conflict_retention = std::chrono::days(30);
   /// How long overwritten and deleted versions are kept (godwit/versions.h). 0 keeps none.
   Duration keep_versions{};
+  /// The bytes of memory for recently read objects, which are never stale. 0 turns the cache off.
+  /// An object above a quarter of this size is not cached. `read_only` rejects a cache.
+  std::uint64_t read_cache_size = 0;
   /// The time between two scrubs, which read all objects of a store and repair the damaged ones. 0:
   /// never. The default is 30 days for directories and RocksDB, and never for network services.
   std::optional<Duration> scrub_interval;

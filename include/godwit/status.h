@@ -291,6 +291,9 @@ struct ReplicationMetrics {
   Duration moving_time{};  ///< time during which at least one copy was in flight
   std::vector<TargetMetrics> targets;
   std::vector<StoreCallMetrics> store_calls = {};
+  /// The reads that the cache has served, and the other reads. Both stay 0 without a cache.
+  std::uint64_t cache_hits = 0;
+  std::uint64_t cache_misses = 0;
 };
 
 /// Serializes the metrics as a single-line JSON object: the fields above, `current_lag_ms` and

@@ -137,6 +137,7 @@ class GroupSpec(TypedDict, total=False):
     merger: str
     mergers: dict[str, Callable[[bytes, bytes], bytes]]  # (primary's body, target's body) -> merged
     keep_versions: float
+    read_cache_size: int
     max_replication_lag: float
     health_check_interval: float
     health_check_timeout: float

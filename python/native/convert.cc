@@ -300,6 +300,7 @@ ReplicationConfig config_of(const py::dict& spec) {
     config.mergers[name.cast<std::string>()] = merger_of(py::reinterpret_borrow<py::object>(merge));
   }
   from.take_seconds("keep_versions", config.keep_versions);
+  from.take("read_cache_size", config.read_cache_size);
   from.take_seconds("max_replication_lag", config.max_replication_lag);
   from.take_seconds("health_check_interval", config.health_check_interval);
   from.take_seconds("health_check_timeout", config.health_check_timeout);

@@ -515,3 +515,15 @@ def test_a_dataclass_is_an_item(directory):
         assert store.get("r1") == {"run_id": "r1", "steps": [{"day": "2020-01-02"}]}
         with pytest.raises(InvalidArgumentError, match="a field contains a set"):
             store.save(run("r2", {1}))
+
+
+def test_the_read_cache_serves_repeated_reads_and_is_never_stale(home):
+    config = ReplicationConfig(targets=[ReplicaTarget("copy", f"{home}/copy", "")], read_cache_size=1 << 20)
+    store = ReplicatedStore(f"{home}/cached", config)
+    for content in (b"first", b"second"):
+        store.save(content, id="k")
+        assert [store.get("k") for _ in range(3)] == [content] * 3
+    assert (store.metrics.cache_hits, store.metrics.cache_misses) == (4, 2)
+    store.close()
+    with pytest.raises(godwit.GodwitError, match="read_cache_size"):
+        ReplicatedStore(f"{home}/cached", config, read_only=True).get("k")

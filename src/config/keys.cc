@@ -141,6 +141,13 @@ Result<void> read_staleness(GroupDraft& group, const Value& given) {
   return {};
 }
 
+Result<void> read_cache_size(GroupDraft& group, const Value& given) {
+  std::string text;
+  GODWIT_CHECK(read_value(given, text));
+  GODWIT_TRY(group.config.read_cache_size, parse_bytes(text));
+  return {};
+}
+
 Keys<GroupDraft> make_write_keys() {
   using T = GroupDraft;
   return {
@@ -169,7 +176,11 @@ Keys<GroupDraft> make_write_keys() {
         "how old the data may be with which a target's node serves "
         "[reads](reads.md#local-reads) without asking the primary (default: "
         "reads are never stale)"},
-       read_staleness}};
+       read_staleness},
+      {{"read_cache_size", "text", "0",
+        "memory for [recently read objects](reads.md#the-read-cache), such as `256MiB`, in each "
+        "shard of each node"},
+       read_cache_size}};
 }
 
 Keys<GroupDraft> make_conflict_keys() {

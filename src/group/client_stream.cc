@@ -4,7 +4,7 @@ namespace godwit::log {
 
 ClientStream::ClientStream(const replica::Operation& operation) {
   const auto* const put = std::get_if<replica::Put>(&operation);
-  if (put == nullptr || put->body->is_whole || put->body->rest.body == nullptr) return;
+  if (put == nullptr || !put->body->is_stream()) return;
   bytes_ = put->body;
   client_ = std::exchange(bytes_->rest.body, this);
 }

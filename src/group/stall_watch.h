@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <utility>
 
 #include "world/world.h"
 
@@ -24,10 +25,22 @@ class StallWatch {
   void end(const Result<T>& result) {
     GODWIT_ASSERT(pending_ > 0);
     --pending_;
+    if (!result) record_failure(result.error());
     const bool is_unanswered = !result && (result.error().code() == Code::timed_out ||
                                            result.error().code() == Code::cancelled);
     if (!is_unanswered) since_ = world_.mono_now();
     carried_until_ = is_unanswered ? world_.mono_now() + std::chrono::seconds(1) : MonoTime::min();
+  }
+
+  /// Records the failure of a call, which need not have been watched.
+  void record_failure(const Error& error) {
+    const Code code = error.code();
+    has_failed_ |= code != Code::not_found && code != Code::precondition_failed &&
+                   code != Code::invalid_argument;
+  }
+  /// Returns true if a call has failed since the last call of this function, or stalls.
+  [[nodiscard]] bool take_suspicion() {
+    return std::exchange(has_failed_, false) || stall() >= std::chrono::milliseconds(500);
   }
 
   /// Returns the length of the current stall, which is zero if no call is pending.
@@ -38,6 +51,7 @@ class StallWatch {
  private:
   World& world_;
   std::size_t pending_ = 0;
+  bool has_failed_ = false;
   MonoTime since_{};
   MonoTime carried_until_ = MonoTime::min();
 };

@@ -530,7 +530,8 @@ Task<std::optional<group::ReadResult>> MeshGroup::get_merged(const Context& cont
 Task<group::ReadResult> MeshGroup::get(const Context& context, const std::string& key,
                                        const ReadOptions& options) {
   const MonoTime begun = world_.mono_now();
-  const ReadOptions own{.range = options.range};
+  ReadOptions own{.range = options.range};
+  if (options_.mesh.stores.group.cache) own.from = options.from;
   const auto get_at = [&](const Context& each, MeshStore& store) -> Task<group::ReadResult> {
     GODWIT_CO_TRY(auto merged, co_await get_merged(each, store, key, options.range));
     if (merged) co_return *std::move(merged);
@@ -595,6 +596,7 @@ ReplicationMetrics MeshGroup::metrics() const {
     replication_time += counts.replication_time;
   }
   metrics.average_replication_time = replication_time.mean();
+  if (const auto& cache = options_.mesh.stores.group.cache) cache->add_counts(metrics);
   if (options_.mesh.stores.policy != ConflictPolicy::manual)
     metrics.conflicts_resolved = metrics.conflicts_detected;
   return metrics;

@@ -157,7 +157,8 @@ Task<void> reveal(const Bucket& bucket, std::string envelope, Bytes& size, std::
   plain.envelope = std::move(envelope);
   const Result<ObjectKey> opened = co_await unseal(bucket, *parsed);
   if (opened) {
-    if (parsed->etag.empty()) etag = opened->etag;
+    // An object that has outlived its log can have a preliminary envelope, without an ETag.
+    if (parsed->etag.empty() && !opened->etag.empty()) etag = opened->etag;
     toggle_checksums(opened->key, plain);
   } else {
     const Code code = opened.error().code();

@@ -5,8 +5,8 @@
 
 #include "base/integer.h"
 #include "objects/encryption.h"
-#include "objects/uploads.h"
 #include "objects/versions.h"
+#include "replica/format/version_key.h"
 #include "store/errors.h"
 
 namespace godwit::objects {
@@ -69,8 +69,8 @@ Task<group::ReadResult> open_after_head(const Context& context, const Object& ob
   co_return fail(Code::unavailable, "the object keeps changing during the read");
 }
 
-/// Encrypts and writes an object. The envelope holds the MD5 and precedes the body, so a body that
-/// cannot be buffered is staged.
+/// Encrypts and writes an object. The envelope holds the MD5, so the plain object of a stream gets
+/// a preliminary envelope with only the key, and the row gets the complete one.
 S3Task<Receipt> put_encrypted(const Context& context, const Object& object,
                               const transfer::Incoming& plain, WriteParams options) {
   if (options.merge) co_return refuse(kInvalidRequest, "an encrypted object cannot be merged");
@@ -80,27 +80,23 @@ S3Task<Receipt> put_encrypted(const Context& context, const Object& object,
         "a bucket with default encryption needs the size of a large object in advance");
   }
   const Bucket& bucket = object.bucket;
-  GODWIT_CO_TRY(Reservation space,
+  GODWIT_CO_TRY(const Reservation space,
                 co_await bucket.reserve(object.key, encrypted_size(*plain.size)));
   GODWIT_CO_TRY(const ObjectKey key, co_await ObjectKey::create(bucket, object.key));
   EncryptingBody encrypting(context.world(), key.key, 1, plain);
-  const transfer::Incoming body = encrypting.incoming();
   Envelope envelope{.size = *plain.size};
-  const FinalOptions seal = [&] {
-    envelope.etag = key.etag_of(encrypting.md5(), 1);
-    const auto known = transfer::Attributes::decode(with_digest(options.attributes, plain));
-    set_envelope(options, key.seal(context.world(), envelope, known));
-    return options;
+  const std::string requested = options.attributes;
+  const auto seal = [&] {
+    if (envelope.etag.empty()) envelope.etag = key.etag_of(encrypting.md5(), 1);
+    return key.seal(context.world(), envelope,
+                    transfer::Attributes::decode(with_digest(requested, plain)));
   };
+  const transfer::Incoming body = encrypting.incoming();
   GODWIT_CO_TRY(transfer::PrefetchedBody start, co_await transfer::prefetch_body(body));
-  S3Result<Receipt> written;
-  if (start.is_whole) {
-    auto applied = co_await bucket.apply(context, object.key, replica::Put{&start}, seal());
-    written = map_write_error(std::move(applied), options);
-  } else {
-    space.reset();  // `put_staged` makes its own reservation
-    written = co_await put_staged(object, body, seal);
-  }
+  set_envelope(options, start.is_whole ? seal() : key.seal(context.world(), envelope, {}));
+  if (!start.is_whole) start.rest.seal = [&seal] { return seal().encode(); };
+  auto applied = co_await bucket.apply(context, object.key, replica::Put{&start}, options);
+  S3Result<Receipt> written = map_write_error(std::move(applied), options);
   if (written) written->etag = envelope.etag;
   co_return written;
 }
@@ -152,6 +148,17 @@ Task<group::ReadResult> Object::open(const Context& context,
     }
   }
   co_return co_await open_after_head(context, *this, *range);
+}
+
+std::optional<transfer::Origin> Object::origin_of(const group::ReadResult& found,
+                                                  std::optional<ByteRange> range) const {
+  const ObjectInfo& info = found.object.info;
+  const ByteRange copied = range.value_or(ByteRange{0, info.size});
+  if (!envelope_in(info.metadata).empty() || copied.offset + copied.size > info.size)
+    return std::nullopt;
+  const std::string id = replica::Label::parse(info.label).id;
+  return transfer::Origin{id.empty() ? key : replica::version_key(key, id),
+                          found.version.time.value, info.etag, copied};
 }
 
 S3Task<Receipt> Object::put(const Context& context, const transfer::Incoming& body,

@@ -37,6 +37,10 @@ struct Object {
   /// Errors: also those of `ObjectKey::open`.
   [[nodiscard]] Task<group::ReadResult> open(const Context& context,
                                              std::optional<RequestedRange> range) const;
+  /// Names `range`, or else all, of the version that `head` has `found`, as the source of a copy.
+  /// Returns nullopt if that version is encrypted, or does not have the range.
+  [[nodiscard]] std::optional<transfer::Origin> origin_of(const group::ReadResult& found,
+                                                          std::optional<ByteRange> range) const;
   /// Writes the object, encrypted if `bucket.encrypts()`. Fails with QuotaExceeded before reading a
   /// body that exceeds the quota.
   [[nodiscard]] S3Task<Receipt> put(const Context& context, const transfer::Incoming& body,

@@ -29,12 +29,9 @@ constexpr Duration kMaxReleaseDelay = std::chrono::seconds(30);
 
 std::unexpected<S3Error> no_upload() { return refuse(kNoSuchUpload, "there is no such upload"); }
 
-/// Marks the upload of `put_staged`. A client that completed it would bypass the PUT's encryption.
-constexpr const char* kStagedLabel = "staged";
-
 S3Task<UploadRecord> find_upload(const UploadTable& table, const UploadId& upload) {
   GODWIT_CO_TRY(auto record, co_await table.find(upload.id));
-  if (!record || record->key != upload.key || record->label == kStagedLabel) co_return no_upload();
+  if (!record || record->key != upload.key) co_return no_upload();
   co_return *std::move(record);
 }
 
@@ -63,14 +60,14 @@ struct WatchedBody final : Body {
 /// Passes the part to `on_received` as soon as its ETag is known, and before any success.
 Task<UploadedPart> write_part_data(const Bucket& bucket, const std::string& id,
                                    std::uint32_t number, transfer::Incoming body,
-                                   std::function<void(const UploadedPart&)> on_received = {}) {
+                                   std::function<void(const UploadedPart&)> on_received) {
   World& world = bucket.context.world();
   UploadedPart part{.number = number, .size = body.size.value_or(0), .token = world.random()};
   HashedUpload hashed(world, {body.body, part.size}, body.etag.empty());
   const auto describe = [&]() -> asio::awaitable<void> {
     part.etag = co_await hashed.md5_or(body.etag);
     part.modified = world.wall_now();
-    if (on_received) on_received(part);
+    on_received(part);
   };
   TaskGroup describing(world.executor());
   WatchedBody watched(*hashed.upload().body, [&] { describing.spawn(describe()); });
@@ -337,7 +334,6 @@ S3Task<UploadedPart> Uploads::put_part(const Bucket& bucket, const UploadId& upl
   body.body = &hashed;
   GODWIT_CO_TRY(const auto upload_key, co_await open_upload_key(bucket, record));
   PartEncoder encoder(world_, upload_key, number, body);
-  const std::string key = replica::part_record_key(upload.id, number);
   std::string described;
   const auto describe = [&](const UploadedPart& part) {
     checksum.digest = is_verified ? body.digest() : hashed.digest();
@@ -346,12 +342,42 @@ S3Task<UploadedPart> Uploads::put_part(const Bucket& bucket, const UploadId& upl
   };
   GODWIT_CO_CHECK(co_await write_part_data(bucket, upload.id, number, encoder.body, describe));
   space.reset();  // The catalog counts the part now.
-  GODWIT_CO_CHECK(co_await table.write(key, described));
+  GODWIT_CO_CHECK(co_await record_part(bucket, upload, number, described));
+  co_return encoder.plain;
+}
+
+S3Task<UploadedPart> Uploads::copy_part(const Bucket& bucket, const UploadId& upload,
+                                        std::uint32_t number, const transfer::Origin& origin) {
+  const UploadTable table(bucket);
+  GODWIT_CO_TRY(const UploadRecord record, co_await find_open(table, upload));
+  if (!envelope_in(record.metadata).empty() ||
+      Attributes::decode(record.attributes).kind != ChecksumKind::none)
+    co_return fail(Code::unsupported, "the upload needs the bytes of the part");
+  UploadedPart part{.number = number, .size = origin.range.size, .token = world_.random()};
+  GODWIT_CO_TRY(Reservation space, co_await bucket.reserve_part(part.size));
+  const Context context = bucket.operation_context(part.size);
+  const std::string key = replica::part_key(upload.id, part);
+  const transfer::Incoming body{.size = part.size, .origin = origin};
+  const WriteParams options;
+  GODWIT_CO_TRY(const Receipt receipt, co_await bucket.group->put(context, key, body, options));
+  space.reset();
+  part.etag = receipt.etag;
+  part.modified = world_.wall_now();
+  GODWIT_CO_CHECK(co_await record_part(bucket, upload, number, replica::encode_part(part)));
+  co_return part;
+}
+
+/// Writes the record of a part whose data has been stored.
+S3Task<void> Uploads::record_part(const Bucket& bucket, const UploadId& upload,
+                                  std::uint32_t number, std::string described) {
+  const UploadTable table(bucket);
+  GODWIT_CO_CHECK(
+      co_await table.write(replica::part_record_key(upload.id, number), std::move(described)));
   // The upload may have been completed or aborted while the part was in flight.
   const S3Result<UploadRecord> open = co_await find_open(table, upload);
   if (!open && open.error().code == kNoSuchUpload) release_parts(bucket, upload.id);
   GODWIT_CO_CHECK(open);
-  co_return encoder.plain;
+  co_return S3Result<void>();
 }
 
 S3Task<CompletedUpload> Uploads::complete(const Bucket& bucket, const UploadId& upload,
@@ -421,73 +447,10 @@ S3Task<std::vector<UploadId>> Uploads::list(const Bucket& bucket, std::string pr
   std::vector<UploadId> uploads;
   for (const auto& [key, text] : records) {
     GODWIT_CO_TRY(UploadRecord record, replica::decode_upload(text));
-    if (!record.is_open() || record.label == kStagedLabel || !record.key.starts_with(prefix))
-      continue;
+    if (!record.is_open() || !record.key.starts_with(prefix)) continue;
     uploads.push_back({std::move(record.key), replica::upload_id_in(key), record.changed});
   }
   co_return uploads;
-}
-
-S3Task<Receipt> Uploads::put(const Object& object, const transfer::Incoming& body,
-                             const WriteParams& options) {
-  const Bucket& bucket = object.bucket;
-  const std::string& key = object.key;
-  const bool is_streamed = !bucket.encrypts() && body.size && body.interrupt &&
-                           (*body.size >= transfer::kMaxBufferedBody || !body.may_buffer);
-  if (is_streamed && interrupted_.contains(key, world_.mono_now())) {
-    const FinalOptions with_checksum = [&] {
-      WriteParams finished = options;
-      finished.attributes = transfer::with_digest(options.attributes, body);
-      return finished;
-    };
-    co_return co_await put_staged(object, body, with_checksum);
-  }
-  const Context context = object.bucket.operation_context(body.size.value_or(0));
-  if (!is_streamed) co_return co_await object.put(context, body, options);
-  bool is_interrupted = false;
-  transfer::Incoming watched = body;
-  watched.interrupt = [&] {
-    is_interrupted = true;
-    body.interrupt();
-  };
-  S3Result<Receipt> written = co_await object.put(context, watched, options);
-  // An interruption at another node looks like any other outage.
-  if (!written && (is_interrupted || written.error().to_error().code() == Code::unavailable)) {
-    interrupted_.add(key, world_.mono_now());
-  }
-  co_return written;
-}
-
-S3Task<Receipt> put_staged(const Object& object, const transfer::Incoming& body,
-                           const FinalOptions& options) {
-  GODWIT_ASSERT(body.size.has_value());
-  const Bucket& bucket = object.bucket;
-  const UploadTable table(bucket);
-  const std::string id = table.new_id();
-  const std::string name = replica::upload_record_key(id);
-  const UploadRecord record{
-      .key = object.key, .changed = bucket.context.world().wall_now(), .label = kStagedLabel};
-  GODWIT_CO_TRY(Reservation space, co_await bucket.reserve(object.key, body.size));
-  GODWIT_CO_CHECK(co_await table.create(id, record));
-  const Result<UploadedPart> part = co_await write_part_data(bucket, id, 1, body);
-  space.reset();  // the catalog counts the part now
-  S3Result<Receipt> receipt;
-  if (part) {
-    Uploaded upload{.id = id, .etag = part->etag, .parts = {*part}};
-    const WriteParams finished = options();
-    // Ciphertext needs no plain MD5, and a multipart ETag lets an S3 store copy it server-side.
-    if (bucket.encrypts()) upload.etag = compose_etag(std::span(&part->etag, 1)).value_or("");
-    receipt = co_await commit_upload(bucket, object.key, std::move(upload), finished);
-  } else {
-    receipt = std::unexpected(part.error());
-  }
-  // A target that has yet to assemble the object copies it instead. UploadTable::sweep repeats a
-  // cleanup that fails here, and reports its errors.
-  if (!receipt) {
-    if (!co_await table.remove(name)) co_return receipt;
-  }
-  std::ignore = co_await table.remove_parts(id);
-  co_return receipt;
 }
 
 /// Deletes the parts of an upload that has ended, in the background.

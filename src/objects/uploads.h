@@ -8,7 +8,6 @@
 
 #include "objects/object.h"
 #include "transfer/attributes.h"
-#include "transfer/rewritten_keys.h"
 #include "world/failure_log.h"
 #include "world/key_locks.h"
 #include "world/signal.h"
@@ -42,13 +41,6 @@ struct UploadParts {
   transfer::Attributes checksum;  ///< the kind and type with which the upload was created
 };
 
-/// Returns the options of a write, once its body has been read.
-using FinalOptions = std::function<WriteParams()>;
-/// Writes `body` unchanged as the only part of an upload, and completes the upload. The key is thus
-/// locked, and the options are needed, only after the last byte. REQUIRES: `body.size` is set.
-[[nodiscard]] S3Task<Receipt> put_staged(const Object& object, const transfer::Incoming& body,
-                                         const FinalOptions& options);
-
 /// Multipart uploads (decision 48). Each step is an ordinary write of the group, so a part is as
 /// durable as an object, and any node can continue an upload.
 ///
@@ -73,6 +65,12 @@ class Uploads {
       const Bucket& bucket, const UploadId& upload, std::uint32_t number, transfer::Incoming body,
       transfer::ChecksumKind verified = transfer::ChecksumKind::none,
       std::function<void(const transfer::UploadedPart&)> on_received = {});
+  /// Like `put_part`, for a range of an object in the same group. Additional errors: unsupported if
+  /// the caller has to pass the bytes instead, as for an upload with encryption or checksums.
+  [[nodiscard]] S3Task<transfer::UploadedPart> copy_part(const Bucket& bucket,
+                                                         const UploadId& upload,
+                                                         std::uint32_t number,
+                                                         const transfer::Origin& origin);
   /// Creates the object. For at least an hour, a repetition with the same
   /// parts returns the same ETag and label, and changes nothing. Additional errors, all of which
   /// leave the upload open: InvalidPart, EntityTooSmall, InvalidRequest (wrong size),
@@ -85,22 +83,18 @@ class Uploads {
   /// Returns the open uploads whose keys start with `prefix`. Reads all uploads of the bucket.
   [[nodiscard]] static S3Task<std::vector<UploadId>> list(const Bucket& bucket, std::string prefix);
 
-  /// Writes an object like Object::put. If a streamed put of the key has recently been interrupted,
-  /// or has met an outage, the client's retry is staged.
-  [[nodiscard]] S3Task<Receipt> put(const Object& object, const transfer::Incoming& body,
-                                    const WriteParams& options);
-
   /// Stops the background deletes, and leaves the rest to UploadTable::sweep.
   [[nodiscard]] asio::awaitable<void> stop();
 
  private:
+  [[nodiscard]] S3Task<void> record_part(const Bucket& bucket, const UploadId& upload,
+                                         std::uint32_t number, std::string described);
   void release_parts(const Bucket& bucket, const std::string& id);
   [[nodiscard]] asio::awaitable<void> release_when_spent(Bucket bucket, std::string id);
 
   World& world_;
   FailureLog failures_;
-  KeyLocks closing_{world_};             ///< serializes the completions and aborts of each upload
-  transfer::RewrittenKeys interrupted_;  ///< keys whose streamed put has recently failed
+  KeyLocks closing_{world_};  ///< serializes the completions and aborts of each upload
   CancelSource stopped_;
   TaskGroup releases_{world_.executor()};
 };

@@ -32,7 +32,8 @@ class UploadWatch final : public Body {
  public:
   UploadWatch(World& world, transfer::PrefetchedBody& bytes, Duration patience)
       : world_(world), bytes_(bytes), patience_(patience), taken_(bytes.begun.size()) {
-    if (!bytes.is_whole) source_ = std::exchange(bytes.rest.body, this);
+    if (bytes.is_stream()) source_ = std::exchange(bytes.rest.body, this);
+    if (bytes.rest.origin) taken_ = bytes.rest.origin->range.size;
   }
   ~UploadWatch() override {
     if (source_ != nullptr) bytes_.rest.body = source_;
@@ -255,9 +256,10 @@ Task<std::shared_ptr<void>> Feed::stage(const Context& context, const Destinatio
   UploadWatch watch(world_, bytes, target().options().sync_timeout);
   TaskGroup watching(world_.executor());
   watching.spawn(watch.cancel_if_stalled(watched, has_ended, std::move(is_futile)));
-  ++uploads_;
+  if (uploads_++ == 0) last_upload_ = world_.mono_now();
   const Result<void> staged = co_await target().target().stage(watched, body, bytes);
   --uploads_;
+  if (staged) last_upload_ = world_.mono_now();
   has_ended.cancel();
   co_await watching.join();
   if (!staged && watch.has_stalled())

@@ -55,7 +55,10 @@ class Feed {
   /// Calls Target::await_install, until the target becomes unavailable.
   [[nodiscard]] Task<void> await_install(const Context& context, const std::string& key,
                                          std::uint64_t index) const;
-  [[nodiscard]] bool is_staging() const { return uploads_ > 0; }
+  /// Returns true if bodies have been on their way for `time`, and none has arrived meanwhile.
+  [[nodiscard]] bool is_staging_for(Duration time) const {
+    return uploads_ > 0 && world_.mono_now() - last_upload_ >= time;
+  }
   /// Ends `is_in_sync` for a moment, because the target has refused a body.
   void distrust();
   /// Ends `is_in_sync` until the target has caught up again, if its lag has grown beyond a moment.
@@ -164,6 +167,7 @@ class Feed {
   std::set<std::uint64_t> tickets_;  ///< of the living handles
   std::uint64_t next_ticket_ = 0;
   std::size_t uploads_ = 0;
+  MonoTime last_upload_{};
   std::map<std::string, Wants> wants_;  ///< by bucket
 
   Position before_queue_;

@@ -396,6 +396,19 @@ Task<void> Follower::fetch_round(const Context& context, std::span<const format:
 
 Task<void> Follower::fetch(const Context& context, const format::Row& row) {
   const format::Body& body = row.body();
+  const Metadata metadata = metadata_of(row.attributes());
+  const Destination to{row.key(), metadata, body.id(), row.table() == format::OBJECT};
+  // The entry that deletes the source of a rename is applied only after this one.
+  if (!body.origin_id().empty() && !failed_copies_.contains(body.id())) {
+    transfer::PrefetchedBody own{{.size = body.size(), .etag = row.attributes().etag()}};
+    own.rest.origin = {.range = {body.origin_offset(), body.size()}, .body_id = body.origin_id()};
+    Result<StagedBody> copy = co_await parts_.replica.stage(context, to, own);
+    if (!copy && copy.error().code() != Code::unsupported) co_return fail(copy.error());
+    if (copy && copy->body.block_checksums() == body.block_checksums()) {
+      journal().add_body(*std::move(copy));
+      co_return Result<void>();
+    }
+  }
   // The primary's verdict counts, so that a store that never returns cannot block the commits.
   Result<GetResult> found = co_await parts_.others.open(context, body, std::nullopt);
   if (!found && found.error().code() != Code::not_found)
@@ -411,8 +424,6 @@ Task<void> Follower::fetch(const Context& context, const format::Row& row) {
                                     .s3_etag = true,
                                     .may_buffer = body.size() <= kMiB || !fits_one_put};
   GODWIT_CO_TRY(transfer::PrefetchedBody bytes, co_await transfer::prefetch_body(incoming));
-  const Metadata metadata = metadata_of(row.attributes());
-  const Destination to{row.key(), metadata, body.id(), row.table() == format::OBJECT};
   GODWIT_CO_TRY(StagedBody staged, co_await parts_.replica.stage(context, to, bytes));
   journal().add_body(std::move(staged));
   co_return Result<void>();

@@ -88,15 +88,13 @@ Result<void> change_record(Draft& draft, const std::function<void(format::EpochR
   return {};
 }
 
-/// Repeats a failed `copy` if its target may have refused only the key's name. One client's key
-/// must not cost a target its standing.
+/// Repeats a failed `copy` if its target may have refused only the key's name, or may lack the
+/// source of a client's copy. One client's key must not cost a target its standing.
 asio::awaitable<void> offer_as_spare(const Context& context, Replica& primary,
                                      const StagedBody& body, const Destination& to, Copy& copy,
                                      std::function<bool(const Feed*)> gives_way) {
-  if (copy.result || !to.is_current || !copy.feed->target().is_available()) co_return;
-  const Code code = copy.result.error().code();
-  if (code == Code::timed_out || code == Code::cancelled || code == Code::throttled ||
-      code == Code::no_space)
+  if (copy.result || !to.is_current || !copy.feed->target().is_available() ||
+      affects_any_write(copy.result.error()))
     co_return;
   const Destination spare{to.key, to.metadata, to.id, /*is_current=*/false};
   copy.result = co_await pass_on(context, primary, body, spare, *copy.feed,
@@ -330,7 +328,7 @@ Task<StagedBody> Leader::stage(const Context& context, const std::string& key,
   GODWIT_CO_CHECK(co_await wait_for_targets(context, mode));
   const Destination to{key, metadata, replica().new_id(key), is_current};
   // The next leader stages a buffered body again, but can read a stream only from this copy.
-  const CancelScope working(context, (bytes.is_whole ? stop_ : uploads_).token());
+  const CancelScope working(context, (bytes.is_stream() ? uploads_ : stop_).token());
   const bool may_need_target = voters_.need_of(mode).count > 0 ||
                                (policy_.degrades && policy_.has_members() && mode != Mode::async);
   const bool is_alone = !may_need_target || replica().stager().stays_inline(key, bytes);
@@ -357,7 +355,7 @@ Task<StagedBody> Leader::stage_at_once(const Context& context, const Destination
       copies.push_back({feed});
   }
   std::optional<Tee> tee;
-  if (!bytes.is_whole) tee.emplace(world_.executor(), *bytes.rest.body);
+  if (bytes.is_stream()) tee.emplace(world_.executor(), *bytes.rest.body);
   for (Copy& copy : copies) copy.stream = tee ? tee->add_reader() : nullptr;
 
   Result<StagedBody> result;
@@ -687,7 +685,8 @@ asio::awaitable<void> Leader::supervise(Context context) {
     if (world_.mono_now() >= next_check) {
       next_check = world_.mono_now() + kSuspicion;
       for (const Feed& feed : feeds_) {
-        if (feed.target().is_available() && (feed.is_stuck_for(kSuspicion) || feed.is_staging()))
+        if (feed.target().is_available() &&
+            (feed.is_stuck_for(kSuspicion) || feed.is_staging_for(kSuspicion)))
           feed.target().check_soon();
       }
       update();
@@ -708,7 +707,7 @@ asio::awaitable<void> Leader::supervise(Context context) {
     }
     const bool is_quiet = std::ranges::none_of(feeds_, [](const Feed& feed) {
       return feed.target().is_available() &&
-             (!feed.is_in_sync() || feed.backlog() > 0 || feed.is_staging());
+             (!feed.is_in_sync() || feed.backlog() > 0 || feed.is_staging_for({}));
     });
     std::ignore = co_await changed_.wait(context, is_quiet ? kNoDeadline : next_check);
   }

@@ -27,17 +27,13 @@ TEST_F(Group, a_failover_from_a_working_primary_keeps_its_last_writes) {
   EXPECT_EQ(read({.key = "k"}), kLarge + "last");
 }
 
-TEST_F(Group, a_request_resumes_the_checks_of_an_idle_primary_even_during_an_append) {
+TEST_F(Group, a_hung_append_resumes_the_checks_of_a_hosted_primary) {
   start({"a", "b"});
   view("a").claims.no_late_writes = false;
   sleep(10s);
-  view("a").conditions = {.put_delay = 1s, .slow_prefix = ".godwit/log/"};
+  view("a").conditions = {.put_delay = 1h, .slow_prefix = ".godwit/log/"};
   ASSERT_TRUE(set->replica().journal().note({}));
-  sleep(100ms);
-  set->local().note_request();
-  sleep(1s);
-  set_away("a", true);
-  sleep(8s);
+  sleep(15s);
   EXPECT_EQ(set->local().name(), "b");
 }
 

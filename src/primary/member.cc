@@ -14,14 +14,6 @@ std::unexpected<Error> unavailable_store(const Peer& store) {
   return fail(Code::unavailable, "store '" + store.name() + "' is unavailable");
 }
 
-constexpr Duration kIdleTime = std::chrono::seconds(3);
-
-/// Returns true if frequent checks of `store` would be billed, and would serve no client.
-bool is_idle_service(const Member& store, Duration since_request) {
-  return store.is_open() && !store.store().capabilities().no_late_writes &&
-         since_request > kIdleTime && !store.replica()->run().is_hung({});
-}
-
 }  // namespace
 
 Candidate candidate_of(const Peer& store, const std::optional<LogState>& log) {
@@ -107,7 +99,10 @@ Member::Member(World& world, Group& group, Replica::Resources resources, MemberO
   options_.replica.installer.on_pass = [this](const std::string& key, MonoTime begun) {
     if (is_open_) arrivals_.end_pass(replica_->installer(), key, begun);
   };
-  options_.replica.installer.on_failure = std::bind_front(&Arrivals::add_failure, &arrivals_);
+  options_.replica.installer.on_failure = [this](const std::string& key) {
+    arrivals_.add_failure(key);
+    is_check_wanted_ = true;
+  };
 }
 
 asio::awaitable<void> Member::run(Context context) {
@@ -130,16 +125,32 @@ asio::awaitable<void> Member::run(Context context) {
         other->replica_->installer().retry_refusals();
     }
     notify();
-    Duration pause = check_interval_.value_or(options_.check_interval);
-    if (is_idle_service(*this, world_.mono_now() - last_request_))
-      pause = std::max(pause, options_.check_interval);
-    if (!last_check_) pause = check_interval_ ? *check_interval_ / 4 : kRetryInterval;
-    std::ignore = co_await is_due_.wait(context, world_.mono_now() + pause);
+    co_await wait_for_next_check(context);
   }
   if (sequel_ != Sequel::leave) co_return;
   for (const std::string& subject : {name(), store().identity().url})
     resources_.failures.forget(subject);
   group_.on_change(*this);
+}
+
+/// A service bills each check, and a client's successful call shows as much. The frequent checks of
+/// a service therefore begin only once a call fails or waits.
+asio::awaitable<void> Member::wait_for_next_check(const Context& context) {
+  const MonoTime regular = world_.mono_now() + options_.check_interval;
+  const auto may_skip = [&] {
+    return check_interval_ && is_available() && !store().capabilities().no_late_writes &&
+           world_.mono_now() < regular && !replica_->needs_check() && !options_.take_suspicion();
+  };
+  Duration pause = check_interval_.value_or(options_.check_interval);
+  if (!last_check_) pause = check_interval_ ? *check_interval_ / 4 : kRetryInterval;
+  while (co_await is_due_.wait(context, world_.mono_now() + pause)) {
+    if (std::exchange(is_check_wanted_, false) || !may_skip()) break;
+  }
+}
+
+void Member::check_soon() {
+  is_check_wanted_ = true;
+  is_due_.notify_all();
 }
 
 /// Checks the open store, or else closes and opens it as far as that is wanted.
@@ -226,15 +237,7 @@ void Member::notify() {
 }
 
 void Member::set_check_interval(std::optional<Duration> interval) {
-  last_request_ = world_.mono_now();
   if (std::exchange(check_interval_, interval) != interval && interval) check_soon();
-}
-
-void Member::note_request() {
-  // The long pause may have begun before the store has stopped being idle.
-  const bool is_service = !store().capabilities().no_late_writes;
-  if (check_interval_ && is_service && world_.mono_now() - last_request_ > kIdleTime) check_soon();
-  last_request_ = world_.mono_now();
 }
 
 void Member::set_paused(bool is_paused) {

@@ -43,9 +43,6 @@ class Member final : public Peer {
   void set_limits(const MemberOptions& options);
   /// Switches between frequent checks of the store and the configured interval.
   void set_check_interval(std::optional<Duration> interval);
-  /// Takes notice of a client's request. A service bills each check, so its frequent checks end a
-  /// minute after the last request.
-  void note_request();
   void set_paused(bool is_paused);
   void set_serves_reads(bool serves_reads) { serves_reads_ = serves_reads; }
 
@@ -68,7 +65,7 @@ class Member final : public Peer {
   bool is_readable() const override;
   bool serves_reads() const override { return serves_reads_; }
   Duration latency() const override { return latency_; }
-  void check_soon() override { is_due_.notify_all(); }
+  void check_soon() override;
   FollowerState state() const override { return follower_ ? follower_->state() : FollowerState(); }
   StoreReport report() const override;
   Target& target() override { return *follower_; }
@@ -97,6 +94,7 @@ class Member final : public Peer {
 
   [[nodiscard]] Task<void> open_replica(const Context& context);
   [[nodiscard]] Task<void> check(const Context& context);
+  [[nodiscard]] asio::awaitable<void> wait_for_next_check(const Context& context);
   [[nodiscard]] Health health() const;
   void notify();
 
@@ -119,7 +117,7 @@ class Member final : public Peer {
   MonoTime failing_since_{};
   Duration latency_{};
   std::optional<Duration> check_interval_;
-  MonoTime last_request_{};
+  bool is_check_wanted_ = false;
   bool is_paused_ = false;
   bool serves_reads_ = true;
   ConditionVariable is_due_;

@@ -174,6 +174,8 @@ struct MemberOptions {
   /// Learns that this target has installed a write of `key`, or else why the write is a hole.
   std::function<void(const std::string& key, const Error* hole)> on_arrival = {};
   std::function<void()> on_health_change = {};
+  /// Returns true if a client's call has failed since the last call of this function, or stalls.
+  std::function<bool()> take_suspicion = [] { return false; };
 };
 
 /// One store of a group, which may be unreachable. Errors and thread safety: as for Target.

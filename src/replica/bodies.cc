@@ -350,7 +350,7 @@ bool Bodies::can_copy(std::span<const Piece> pieces) const {
 
 Task<PutResult> Bodies::copy_pieces(const Context& context, std::span<const Piece> pieces,
                                     const std::string& etag, const std::string& to,
-                                    PutOptions options) {
+                                    PutOptions options, std::string* first_md5) {
   if (!can_copy(pieces)) co_return fail(Code::unsupported, "the store cannot assemble the object");
   Multipart& multipart = *store_.multipart();
   options.s3_etag = true;
@@ -372,6 +372,7 @@ Task<PutResult> Bodies::copy_pieces(const Context& context, std::span<const Piec
         Error(Code::unsupported, "the store refuses to copy a part").caused_by(copied.error()));
   Result<PutResult> written;
   if (copied) {
+    if (first_md5 != nullptr) *first_md5 = parts.front().etag;
     written = co_await multipart.complete(context, *upload, parts, options);
   } else {
     written = fail(std::move(copied).error().with(Outcome::not_applied));
@@ -379,6 +380,34 @@ Task<PutResult> Bodies::copy_pieces(const Context& context, std::span<const Piec
   // `godwit prune uploads` removes the upload if this fails too.
   if (!written) std::ignore = co_await multipart.abort(context, *upload);
   co_return written;
+}
+
+bool Bodies::can_copy_range(const format::Location& body, ByteRange range,
+                            const std::string& md5) const {
+  const Capabilities& store = store_.capabilities();
+  const bool has_object =
+      body.has_spare_object() || (body.has_name() && !body.store_etag().empty());
+  if (!has_object || !store.server_side_copy) return false;
+  if (range.size == body.size() && !md5.empty()) return range.size <= store.max_put_size;
+  const Piece piece{.key = {}, .range = range};
+  return (!md5.empty() || store.etag_is_md5) && can_copy({&piece, 1});
+}
+
+Task<PutResult> Bodies::copy_range(const Context& context, const format::Location& body,
+                                   ByteRange range, const std::string& to, const Metadata& metadata,
+                                   std::string& md5) {
+  const std::string& key = body.has_spare_object() ? body.spare_object() : body.key();
+  const std::string etag = body.has_spare_object() ? "" : body.store_etag();
+  const PutOptions options{.metadata = metadata};
+  const bool is_whole = range.size == body.size();
+  if (is_whole && !md5.empty()) {
+    const CopySource source{&store_, key, etag, std::nullopt, MetadataFrom::options, range.size};
+    co_return co_await store_.copy(context, to, source, options);
+  }
+  // Only the copy of a part can take a range, and reports the MD5 at every service.
+  const std::array pieces{Piece{key, range, is_whole}};
+  std::string* const wanted_md5 = md5.empty() ? &md5 : nullptr;
+  co_return co_await copy_pieces(context, pieces, etag, to, options, wanted_md5);
 }
 
 Task<PutResult> Bodies::stream(const Context& context, const GetResult& source,

@@ -122,6 +122,14 @@ class Bodies {
   [[nodiscard]] Task<PutResult> copy_occupant(const Context& context, const format::Location& body,
                                               const std::string& to, PutOptions options,
                                               bool verifies);
+  /// Returns true if `copy_range` works for `body`. `md5` is that of the range, or empty.
+  [[nodiscard]] bool can_copy_range(const format::Location& body, ByteRange range,
+                                    const std::string& md5) const;
+  /// Has the store copy a range of `body` to the name `to`, and sets `md5` if that is empty.
+  /// Errors: precondition_failed or not_found if the body has moved.
+  [[nodiscard]] Task<PutResult> copy_range(const Context& context, const format::Location& body,
+                                           ByteRange range, const std::string& to,
+                                           const Metadata& metadata, std::string& md5);
   /// Writes the whole object `source` to the name `to`.
   [[nodiscard]] Task<PutResult> stream(const Context& context, const GetResult& source,
                                        const std::string& to, const PutOptions& options);
@@ -146,7 +154,7 @@ class Bodies {
   [[nodiscard]] std::vector<Piece> split(const std::string& key, Bytes size) const;
   [[nodiscard]] Task<PutResult> copy_pieces(const Context& context, std::span<const Piece> pieces,
                                             const std::string& etag, const std::string& to,
-                                            PutOptions options);
+                                            PutOptions options, std::string* first_md5 = nullptr);
 
   Store& store_;
   LogObjects& log_;

@@ -14,6 +14,7 @@ namespace {
 using format::Location;
 
 constexpr std::optional<ByteRange> kWholeBody{};
+constexpr Duration kSlowRequest = std::chrono::milliseconds(500);
 
 /// Returns how long requests of the earlier processes can still change the store.
 Duration late_time(World& world, const Tail& tail, Duration window) {
@@ -36,6 +37,11 @@ Result<GetResult> open_bytes(const format::Body& body, std::string_view bytes,
   return GetResult{
       .info = {.size = bytes.size()},
       .body = std::make_unique<MemoryBody>(std::string(bytes.substr(part.offset, part.size)))};
+}
+
+/// A replay cannot know which bodies an earlier process has put under their names.
+bool may_have(const Installer& installer, const Location& body) {
+  return !body.is_missing() || installer.is_in_doubt(body.key());
 }
 
 /// Repeats a failed read while `has_failed` is true, because no client may read the store again.
@@ -319,7 +325,13 @@ Task<void> Replica::suspect_spares(const Context& context) {
   }
 }
 
+bool Replica::needs_check() const {
+  return is_suspect_ || run_->is_hung(kSlowRequest) ||
+         (uploads_ > 0 && world_.mono_now() >= next_probe_);
+}
+
 Task<void> Replica::check_store(const Context& context, Duration timeout) {
+  is_suspect_ = false;
   // Giving up a target costs less than a failover.
   const Duration patience = sequencer_->is_leading() ? timeout : timeout / 2;
   if (run_->is_hung(patience))
@@ -396,9 +408,14 @@ Task<StagedBody> Replica::stage(const Context& context, const Destination& to,
     auto waited = co_await installer_->wait_for_backlog(context, options_.max_backlog);
     if (!waited) co_return fail(std::move(waited).error().with(Outcome::not_applied));
   }
-  if (uploads_++ == 0) next_probe_ = world_.mono_now() + std::chrono::milliseconds(500);
-  Result<StagedBody> staged = co_await stager_->stage(context, to, bytes);
+  if (uploads_++ == 0) next_probe_ = world_.mono_now() + kSlowRequest;
+  const std::optional<transfer::Origin>& origin = bytes.rest.origin;
+  Task<StagedBody> staging = origin ? stager_->copy(context, to, bytes.rest,
+                                                    journal_->bodies().find_staged(origin->body_id))
+                                    : stager_->stage(context, to, bytes);
+  Result<StagedBody> staged = co_await std::move(staging);
   --uploads_;
+  if (staged && !staged->is_inline()) next_probe_ = world_.mono_now() + kSlowRequest;
   co_return staged;
 }
 
@@ -416,11 +433,6 @@ Task<bool> Replica::is_free(const Context& context) {
   return is_log_closed(context, objects_, catalog_);
 }
 
-/// A replay cannot know which bodies an earlier process has put under their names.
-bool Replica::may_have(const Location& body) const {
-  return !body.is_missing() || installer_->is_in_doubt(body.key());
-}
-
 Task<Replica::Object> Replica::get(const Context& context, RowFinder find,
                                    std::optional<ByteRange> range, BodyReader preferred) {
   const Access open = [&](const format::Row& row, const Location& body) -> Task<GetResult> {
@@ -429,7 +441,7 @@ Task<Replica::Object> Replica::get(const Context& context, RowFinder find,
       if (auto object = co_await preferred(row.body())) co_return object;
     }
     Result<GetResult> own = no_such_object();
-    if (may_have(body)) own = co_await bodies_->open(context, row.body(), body, range);
+    if (may_have(*installer_, body)) own = co_await bodies_->open(context, row.body(), body, range);
     if (!own && is_damage(store(), own.error())) installer_->repair(body);
     if (own && is_verified_before_release(row.body())) {
       const ByteRange whole{0, body.size()};
@@ -475,6 +487,7 @@ Task<GetResult> Replica::or_elsewhere(const Context& context, Result<GetResult> 
   const bool has_vanished = replica::is_not_found(own) && has_place(body);
   const auto record = [this](const Result<void>& read) {
     has_failed_read_ = !read;
+    is_suspect_ |= !read;
     resources_.failures.record({"read objects", resources_.store.identity().url}, read);
   };
   if (own && has_failed_read_) record({});
@@ -506,7 +519,7 @@ Task<GetResult> Replica::open_body(const Context& context, const format::Body& b
       location.emplace().set_size(body.size());
       *location->mutable_spare_parts()->mutable_parts() = body.parts();
     }
-    if (!location || !may_have(*location)) co_return no_such_object();
+    if (!location || !may_have(*installer_, *location)) co_return no_such_object();
     const std::string state = location->SerializeAsString();
     if (std::exchange(missing_at, state) == state) {
       // The name may hold an equal object, as after `cp -r`, which the caller's next attempt finds.

@@ -76,7 +76,7 @@ class Replica {
   [[nodiscard]] std::string new_id(const std::string& key) const {
     return new_body_id(world_, marker_.group, key);
   }
-  /// Calls Stager::stage, once the installer has caught up.
+  /// Calls Stager::stage or Stager::copy, once the installer has caught up.
   [[nodiscard]] Task<StagedBody> stage(const Context& context, const Destination& to,
                                        transfer::PrefetchedBody& bytes);
   /// Calls Sequencer::write.
@@ -110,6 +110,8 @@ class Replica {
 
   /// Checks that the store responds within `timeout`. Rewrites a log that has lost a part.
   [[nodiscard]] Task<void> check_store(const Context& context, Duration timeout);
+  /// Returns true if a read has failed since `check_store`, or if an append or an upload waits.
+  [[nodiscard]] bool needs_check() const;
   /// Returns true if the plain objects may differ from the catalog, after a new log or a crash.
   [[nodiscard]] bool is_scan_due() const;
   /// Records a failed scan.
@@ -149,7 +151,6 @@ class Replica {
   [[nodiscard]] asio::awaitable<void> finish_adoption(Context context);
   [[nodiscard]] Task<GetResult> resume(Context context, format::Body content, format::Location body,
                                        ByteRange rest, Error damage);
-  [[nodiscard]] bool may_have(const format::Location& body) const;
   [[nodiscard]] Task<GetResult> or_elsewhere(const Context& context, Result<GetResult> own,
                                              const format::Row& row, const format::Location& body,
                                              std::optional<ByteRange> range);
@@ -175,6 +176,7 @@ class Replica {
   MonoTime next_probe_{};
   bool has_lost_log_ = false;
   bool has_failed_read_ = false;  ///< Another store has had to serve the last read.
+  bool is_suspect_ = false;       ///< That has happened since the last check.
   MonoTime strays_until_{};       ///< A scan that begins earlier can miss an object.
   MonoTime next_scan_{};
   Duration scan_pause_{};  ///< after the last failed scan

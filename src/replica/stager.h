@@ -1,6 +1,7 @@
 #pragma once
 
 #include "replica/installer.h"
+#include "transfer/block_checksums.h"
 #include "transfer/incoming.h"
 
 namespace godwit::log {
@@ -12,6 +13,9 @@ struct Destination {
   std::string id;          ///< of the body
   bool is_current = true;  ///< The body belongs under the key's name.
 };
+
+/// Returns true if a staging that has failed with `error` would also fail in any other way.
+[[nodiscard]] bool affects_any_write(const Error& error);
 
 /// Writes the bodies of new objects before their entries exist. No reader sees such a body.
 /// Thread safety: engine executor only; calls may run concurrently.
@@ -33,9 +37,15 @@ class Stager {
   /// that is free, and otherwise to a spare. Errors, all not applied: those of transfer::put_body.
   [[nodiscard]] Task<StagedBody> stage(const Context& context, const Destination& to,
                                        transfer::PrefetchedBody& bytes);
+  /// Like `stage`, for a body with an origin. `unapplied` is that origin, if the catalog does not
+  /// know it yet. Errors: also unsupported if the caller should send the bytes instead.
+  [[nodiscard]] Task<StagedBody> copy(const Context& context, const Destination& to,
+                                      const transfer::Incoming& wanted,
+                                      const StagedBody* unapplied);
   /// Returns true if `stage` would make no request.
   [[nodiscard]] bool stays_inline(const std::string& key,
                                   const transfer::PrefetchedBody& bytes) const;
+  [[nodiscard]] Bytes max_inline_size() const { return max_inline_size_; }
   /// Reads back a body that is not inline, and that no entry has taken. Errors: as for
   /// Bodies::open.
   [[nodiscard]] Task<GetResult> open(const Context& context, const StagedBody& staged) {
@@ -43,9 +53,29 @@ class Stager {
   }
 
  private:
-  [[nodiscard]] Task<PutResult> upload(const Context& context, const Destination& to,
-                                       transfer::PrefetchedBody& bytes, format::Location& location,
-                                       std::optional<KeyLocks::Held>& held);
+  /// The request that creates the object of a body.
+  struct Writer {
+    Bytes size = 0;                             ///< 0 if unknown
+    bool is_repeatable = false;                 ///< also takes a condition
+    const transfer::BlockChecksums& checksums;  ///< complete once `write` has succeeded
+    std::function<Task<PutResult>(const Context&, const std::string& name, const PutOptions&)>
+        write;
+  };
+  /// A body of this store.
+  struct Source {
+    format::Body content;
+    format::Location location;
+  };
+
+  [[nodiscard]] Task<StagedBody> upload(const Context& context, const Destination& to,
+                                        const Writer& writer);
+  [[nodiscard]] Task<PutResult> write_object(const Context& context, const Destination& to,
+                                             const Writer& writer, format::Location& location,
+                                             std::optional<KeyLocks::Held>& held);
+  [[nodiscard]] Task<Source> find_source(const Context& context, const std::string& id);
+  [[nodiscard]] Task<StagedBody> copy_source(const Context& context, const Destination& to,
+                                             const Source& source, ByteRange range,
+                                             std::string md5);
 
   World& world_;
   const Parts parts_;

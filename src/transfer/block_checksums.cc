@@ -96,6 +96,17 @@ std::span<const BlockChecksums::Block> BlockChecksums::blocks_of(ByteRange range
           std::ranges::lower_bound(blocks_, end, {}, &Block::offset)};
 }
 
+std::optional<BlockChecksums> BlockChecksums::slice(ByteRange range) const {
+  const std::span<const Block> blocks = blocks_of(range);
+  if (blocks.empty() || blocks.front().offset != range.offset ||
+      blocks.back().end() - range.offset != range.size)
+    return std::nullopt;
+  BlockChecksums sliced;
+  for (const Block& block : blocks)
+    sliced.blocks_.push_back({block.offset - range.offset, block.size, block.crc});
+  return sliced;
+}
+
 std::uint32_t BlockChecksums::crc() const {
   std::uint32_t whole = 0;
   for (const Block& block : blocks_) whole = concatenated_crc32c(whole, block.crc, block.size);

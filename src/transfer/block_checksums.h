@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -50,6 +51,8 @@ class BlockChecksums {
   [[nodiscard]] std::span<const Block> blocks() const { return blocks_; }
   /// Returns the blocks that have a byte in `range`.
   [[nodiscard]] std::span<const Block> blocks_of(ByteRange range) const;
+  /// Returns the checksums of `range`, unless that range begins or ends inside a block.
+  [[nodiscard]] std::optional<BlockChecksums> slice(ByteRange range) const;
   /// Returns the size of the body.
   [[nodiscard]] Bytes size() const { return blocks_.empty() ? 0 : blocks_.back().end(); }
   /// Returns the CRC-32C of the whole body.

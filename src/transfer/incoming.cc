@@ -179,7 +179,7 @@ Task<PrefetchedBody> prefetch_body(const Incoming& incoming) {
   PrefetchedBody body{.rest = incoming};
   const bool streams = incoming.s3_etag && incoming.size &&
                        (*incoming.size >= kMaxBufferedBody || !incoming.may_buffer);
-  if (streams || incoming.uploaded != nullptr || !incoming.part_sizes.empty()) co_return body;
+  if (streams || incoming.body == nullptr || !incoming.part_sizes.empty()) co_return body;
   // Read one extra byte to detect a body that is longer than declared.
   const Bytes limit = std::min(incoming.size.value_or(kMaxBufferedBody) + 1, kMaxBufferedBody);
   GODWIT_CO_TRY(body.begun, co_await read_up_to(*incoming.body, {}, limit));
@@ -192,7 +192,7 @@ Task<PrefetchedBody> prefetch_body(const Incoming& incoming) {
 
 Task<PutResult> put_body(const Context& context, Store& store, const std::string& key,
                          PrefetchedBody& body, PutOptions options) {
-  GODWIT_ASSERT(body.rest.uploaded == nullptr);
+  GODWIT_ASSERT(body.rest.uploaded == nullptr && !body.rest.origin);
   options.s3_etag = body.rest.s3_etag;
   options.content_etag = body.rest.etag;
   if (body.is_whole) {

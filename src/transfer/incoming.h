@@ -29,6 +29,16 @@ struct Uploaded {
   [[nodiscard]] Bytes size() const;
 };
 
+/// The source of a copy within one group. Each store takes the bytes from its own copy of the
+/// source, so none travels between sites. A group that cannot do so fails with unsupported.
+struct Origin {
+  std::string key;         ///< as for a read, so perhaps the key of an older version
+  std::uint64_t time = 0;  ///< of the expected version
+  std::string etag;        ///< likewise
+  ByteRange range;
+  std::string body_id = {};  ///< replaces the first three members once the primary has set it
+};
+
 /// The body of a client's write. Its length may be unknown.
 struct Incoming {
   Body* body = nullptr;
@@ -41,14 +51,17 @@ struct Incoming {
   /// second store.
   bool may_buffer = true;
   const Uploaded* uploaded = nullptr;  ///< if set, the data comes from here, not from `body`
+  std::optional<Origin> origin = {};   ///< likewise
   /// If not empty, `body` is sent in parts of these sizes (see `part_sizes_of`), so that the object
   /// gets the ETag of a multipart upload with the same parts. Requires `size` and `s3_etag`.
   std::vector<Bytes> part_sizes = {};
-  /// If set, makes reads of `body` fail, so that a slow client cannot delay a switchover
-  /// or other writes of the key.
+  /// If set, makes reads of `body` fail, so that a slow client cannot delay a cancellation.
   std::function<void()> interrupt = {};
   /// Returns the checksum that the write's Attributes await, once `body` has been read to its end.
   std::function<std::string()> digest = {};
+  /// If set, returns the write's final encoded Attributes, once `body` has been read to its end.
+  /// Their envelope replaces the preliminary one in the write's metadata.
+  std::function<std::string()> seal = {};
 };
 
 /// An incoming body whose first bytes have been read into memory.
@@ -56,6 +69,9 @@ struct PrefetchedBody {
   Incoming rest;          ///< the unread remainder
   std::string begun;      ///< the bytes read so far
   bool is_whole = false;  ///< `begun` holds the entire body
+
+  /// Returns true if bytes remain in `rest.body`, which can be read only once.
+  [[nodiscard]] bool is_stream() const { return !is_whole && rest.body != nullptr; }
 };
 
 /// Bodies smaller than this are buffered in memory.
@@ -68,7 +84,7 @@ inline constexpr Bytes kMaxBufferedBody = 8 * kMiB;
 
 /// Writes a body to `store`: in one PUT if buffered or if the ETag must be an MD5, otherwise in
 /// parts as the data arrives, buffering a few parts. A fully buffered body can be written again.
-/// REQUIRES: `body.rest.uploaded` is null.
+/// REQUIRES: `body.rest` has neither `uploaded` nor an `origin`.
 /// Errors: as for Store::put; the body's error; invalid_argument on a size mismatch; limit_exceeded
 /// for a large body of unknown length if the store does not support multipart uploads.
 [[nodiscard]] Task<PutResult> put_body(const Context& context, Store& store, const std::string& key,

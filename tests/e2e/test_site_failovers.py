@@ -5,7 +5,7 @@ import pytest
 
 from support.daemon import SLOW_PRIMARY_TOLERANCE
 from support.gateway import MIB, etag_of, noise, raises_s3_error
-from support.linked_sites import LinkedSites
+from support.linked_sites import BUCKET, LinkedSites
 from support.sites import MAIN, client_at, init, start
 from support.wait import eventually
 
@@ -15,9 +15,14 @@ pytestmark = pytest.mark.one_shard
 
 
 @pytest.mark.parametrize("entry", [0, 1], ids=["at_the_primary", "at_the_target"])
-def test_a_streamed_put_outlasts_a_switchover(make_daemon, entry):
+@pytest.mark.parametrize("encrypts", [False, True], ids=["plain", "encrypted"])
+def test_a_streamed_put_outlasts_a_switchover(make_daemon, entry, encrypts):
     with LinkedSites([make_daemon("a"), make_daemon("b")], round_trip=0) as lab:
         a, b = lab.start(witness=False, group=SLOW_PRIMARY_TOLERANCE).sites
+        if encrypts:
+            rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}
+            lab.s3[lab.sites[entry]].put_bucket_encryption(
+                Bucket=BUCKET, ServerSideEncryptionConfiguration={"Rules": [rule]})
         body, sent = noise(24 * MIB), lab.count_bytes(a, b)
         with lab.begin_put(lab.sites[entry], "large", len(body)) as upload:
             upload.send(body[:12 * MIB])
@@ -27,7 +32,10 @@ def test_a_streamed_put_outlasts_a_switchover(make_daemon, entry):
             response = upload.getresponse()
             assert (response.status, response.getheader("ETag")) == (200, etag_of(body))
         assert lab.is_primary(b) and lab.get(b, "large") == body
-        eventually(lambda: lab.file(a, "large").read_bytes() == body, ignoring=(FileNotFoundError,))
+        assert lab.s3[b].head_object(Bucket=BUCKET, Key="large")["ETag"] == etag_of(body)
+        eventually(lambda: lab.file(a, "large").read_bytes() == lab.file(b, "large").read_bytes(),
+                   ignoring=(FileNotFoundError,))
+        assert (lab.file(a, "large").read_bytes() == body) != encrypts
         assert lab.wait_in_sync().sites[1].get_json(f"{MAIN}/review")["items"] == []
 
 

@@ -45,6 +45,7 @@ GroupConfig config_of(const Cluster::Options& cluster, const Cluster::Node& node
                       .diverged_writes = DivergedWrites::review,
                       .max_staleness = cluster.max_staleness,
                       .keep_versions = cluster.keep_versions,
+                      .read_cache_size = cluster.read_cache_size,
                       .scrub_interval = cluster.scrub_interval,
                       .health_check_interval = cluster.timeouts.health_check_interval,
                       .failover = cluster.failover,

@@ -67,6 +67,7 @@ class Cluster {
     double late = 0;  ///< fraction of store writes that get no response but take effect later
     std::optional<ConflictPolicy> conflict_resolution = {};
     Duration max_staleness{};
+    Bytes read_cache_size = 0;
     Duration keep_versions{};
     Duration scrub_interval{};
     Detection detection = {};

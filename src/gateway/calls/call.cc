@@ -154,7 +154,8 @@ S3Task<Object> resolve_object(const Call& call) {
   co_return Object{std::move(bucket), std::move(key), std::string(version.value_or(""))};
 }
 
-S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> range) {
+S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> range,
+                                    const Bucket* destination) {
   const http::Headers& headers = call.request.headers;
   GODWIT_CO_TRY(const ObjectName name,
                 parse_copy_source(headers.find("x-amz-copy-source").value_or("")));
@@ -173,15 +174,23 @@ S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> r
   if (name.version_id) GODWIT_CO_CHECK(check_version_id(*name.version_id));
   const Object object{bucket, key, name.version_id.value_or("")};
   const S3Code missing = name.version_id ? kNoSuchVersion : kNoSuchKey;
-  std::optional<RequestedRange> requested;
-  if (range) requested = RequestedRange{range->offset, range->size};
-  auto read = co_await object.open(bucket.context, requested);
+  const bool shares_stores = destination != nullptr && destination->group == bucket.group &&
+                             bucket.has_primary && !destination->encrypts();
+  std::optional<transfer::Origin> origin;
+  Result<group::ReadResult> read;
+  if (shares_stores) read = co_await object.head(bucket.context);
+  if (shares_stores && read) origin = object.origin_of(*read, range);
+  if (!origin) {
+    std::optional<RequestedRange> requested;
+    if (range) requested = RequestedRange{range->offset, range->size};
+    read = co_await object.open(bucket.context, requested);
+  }
   GODWIT_CO_TRY(group::ReadResult source, map_error(std::move(read), Code::not_found, missing));
   Metadata& metadata = source.object.info.metadata;
   if (involves_key(bucket, source.object.info))
     GODWIT_CO_CHECK(co_await ObjectKey::open(bucket, key, envelope_in(metadata)));
   metadata.user.erase(kEnvelopeMetadata);
-  if (!source.object.body)
+  if (!source.object.body && !origin)
     co_return refuse(kInvalidRequest, "the range starts after the end of the source");
   if (!source.object.info.label.empty()) {
     call.headers.add("x-amz-copy-source-version-id", version_of(source).id);
@@ -199,7 +208,7 @@ S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> r
     const Action tagging = iam("GetObjectTagging").on_version(object.version_id).implied();
     GODWIT_CO_CHECK(co_await call.authorize(tagging, name.bucket, name.key));
   }
-  co_return OpenSource{std::move(source.object), std::move(stream)};
+  co_return OpenSource{std::move(source.object), std::move(stream), std::move(origin)};
 }
 
 }  // namespace godwit::gateway

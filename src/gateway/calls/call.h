@@ -150,10 +150,24 @@ struct Silence {
 /// The opened source object of a copy.
 struct OpenSource {
   GetResult object;
-  AdmissionControl::Share stream;  ///< counts the read against the limit on downloads
+  AdmissionControl::Share stream;               ///< counts the read against the limit on downloads
+  std::optional<transfer::Origin> origin = {};  ///< takes the place of the object's body
 };
 /// Opens the object in `x-amz-copy-source`, checking read permission and the copy conditions.
-[[nodiscard]] S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> range);
+/// Only describes that object if the stores of `destination`, which may be null, have its bytes.
+[[nodiscard]] S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> range,
+                                                  const Bucket* destination = nullptr);
+/// Runs `copy`, which passes its argument to `open_copy_source`. If the stores cannot copy the
+/// source by themselves, repeats the copy with the source's bytes.
+template <class T>
+[[nodiscard]] S3Task<T> copy_into(const Call& call, const Bucket& destination,
+                                  std::function<S3Task<T>(const Bucket*)> copy) {
+  const http::Headers common = call.headers;
+  S3Result<T> copied = co_await copy(&destination);
+  if (copied || copied.error().to_error().code() != Code::unsupported) co_return copied;
+  call.headers = common;
+  co_return co_await copy(nullptr);
+}
 
 /// Serves the PUT, GET or DELETE of a bucket setting. For `option`, see `Buckets::set`.
 [[nodiscard]] Reply serve_setting(const Call& call, BucketSetting setting,

@@ -32,19 +32,6 @@ S3Result<bool> replaces(const Request& request, const std::string& directive) {
   return refuse(kInvalidArgument, directive + " must be COPY or REPLACE");
 }
 
-/// The source of a copy, which a switchover can interrupt.
-struct CopiedBody final : Body {
-  explicit CopiedBody(Body& from) : source(from) {}
-  Task<std::size_t> read(MutableByteSpan into) override {
-    // As in Payload, invalid_argument keeps the error from counting as a failure of the store.
-    if (is_interrupted) co_return fail(Code::invalid_argument, "the copy was interrupted");
-    co_return co_await source.read(into);
-  }
-
-  Body& source;
-  bool is_interrupted = false;
-};
-
 /// Rejects a copy of an object onto itself that would change nothing, as S3 does.
 S3Result<void> check_copy_has_effect(const Request& request) {
   const http::Headers& headers = request.headers;
@@ -66,16 +53,28 @@ S3Result<Attributes> attributes_of_copy(const Call& call, const ObjectInfo& sour
   GODWIT_TRY(copy.kind, requested_algorithm(call.request));
   if (copy.kind == ChecksumKind::none) copy.kind = original.kind;
   if (copy.kind == original.kind && !original.is_composite) copy.digest = original.digest;
+  const bool has_part_crcs = original.is_composite && is_crc(original.kind) &&
+                             !original.parts.empty() && !original.parts.front().digest.empty();
+  if (copy.kind == original.kind && has_part_crcs)
+    copy.digest = combined_crc(copy.kind, original.parts);
   return copy;
 }
 
-/// Writes the object of a CopyObject. The data streams through this node, because the source and
-/// the destination may be in different replication groups.
-S3Task<WrittenObject> write_copy(const Call& call, const Object& object, WriteParams& options) {
+S3Task<Receipt> put_admitted(const Call& call, const Object& object, transfer::Incoming body,
+                             const WriteParams& options) {
+  GODWIT_CO_TRY(const AdmissionControl::Share admission,
+                co_await call.admission.for_put(call.holder(), body));
+  const Context context = object.bucket.operation_context(body.size.value_or(0));
+  co_return co_await object.put(context, body, options);
+}
+
+/// Makes one attempt of `copy_into`.
+S3Task<WrittenObject> try_copy(const Call& call, const Object& object, WriteParams& options,
+                               const Bucket* destination) {
   GODWIT_CO_TRY(options.expected, co_await write_precondition(call, object));
   GODWIT_CO_TRY(const bool has_metadata, replaces(call.request, "x-amz-metadata-directive"));
   GODWIT_CO_TRY(const bool has_tags, replaces(call.request, "x-amz-tagging-directive"));
-  GODWIT_CO_TRY(const OpenSource open, co_await open_copy_source(call, std::nullopt));
+  GODWIT_CO_TRY(const OpenSource open, co_await open_copy_source(call, std::nullopt, destination));
   const bool changes_key = object.bucket.encrypts() || has_customer_key(call.request);
   if (!has_metadata && !has_tags && !changes_key)
     GODWIT_CO_CHECK(check_copy_has_effect(call.request));
@@ -97,22 +96,26 @@ S3Task<WrittenObject> write_copy(const Call& call, const Object& object, WritePa
   GODWIT_CO_CHECK(co_await apply_requested_acl(call, object, options.metadata));
   GODWIT_CO_TRY(Attributes attributes, attributes_of_copy(call, source.info));
   options.attributes = attributes.encode();
-  transfer::ChecksummedBody hashed(
-      call.world, *source.body, attributes.awaits_digest() ? attributes.kind : ChecksumKind::none);
-  CopiedBody bytes(hashed);
-  transfer::Incoming body{.body = &bytes, .size = source.info.size, .s3_etag = true};
-  body.interrupt = [&bytes] { bytes.is_interrupted = true; };
-  body.digest = [&hashed] { return hashed.digest(); };
-  GODWIT_CO_TRY(const AdmissionControl::Share admission,
-                co_await call.admission.for_put(call.holder(), body));
-  S3Result<Receipt> written = co_await call.uploads.put(object, body, options);
-  if (!written && bytes.is_interrupted) {
-    co_return refuse(kUnavailable,
-                     "a switchover or another write has interrupted the copy: send it again");
+  transfer::Incoming body{.size = source.info.size, .s3_etag = true, .origin = open.origin};
+  if (open.origin && attributes.awaits_digest())
+    co_return fail(Code::unsupported, "the checksum of the copy needs its bytes");
+  std::optional<transfer::ChecksummedBody> hashed;
+  if (!open.origin) {
+    body.body = &hashed.emplace(call.world, *source.body,
+                                attributes.awaits_digest() ? attributes.kind : ChecksumKind::none);
+    body.digest = [&hashed] { return hashed->digest(); };
   }
-  GODWIT_CO_TRY(Receipt receipt, std::move(written));
-  if (attributes.awaits_digest()) attributes.digest = hashed.digest();
+  GODWIT_CO_TRY(Receipt receipt, co_await put_admitted(call, object, std::move(body), options));
+  if (attributes.awaits_digest()) attributes.digest = hashed->digest();
   co_return WrittenObject{std::move(receipt), std::move(attributes), source.info.size};
+}
+
+/// Writes the object of a CopyObject.
+S3Task<WrittenObject> write_copy(const Call& call, const Object& object, WriteParams& options) {
+  const WriteParams requested = options;
+  co_return co_await copy_into<WrittenObject>(call, object.bucket, [&](const Bucket* destination) {
+    return try_copy(call, object, options = requested, destination);
+  });
 }
 
 /// Writes the object of a PutObject.
@@ -122,10 +125,9 @@ S3Task<WrittenObject> write_payload(const Call& call, const Object& object, Writ
   Attributes attributes = call.payload.checksum();
   attributes.request = request_token(call);
   options.attributes = attributes.encode();
-  GODWIT_CO_TRY(const AdmissionControl::Share admission,
-                co_await call.admission.for_put(call.holder(), body));
-  GODWIT_CO_TRY(Receipt receipt, co_await call.uploads.put(object, body, options));
-  co_return WrittenObject{std::move(receipt), call.payload.checksum(), body.size.value_or(0)};
+  const Bytes size = body.size.value_or(0);
+  GODWIT_CO_TRY(Receipt receipt, co_await put_admitted(call, object, std::move(body), options));
+  co_return WrittenObject{std::move(receipt), call.payload.checksum(), size};
 }
 
 /// Runs `write`, recognises a retry, and adds the headers that describe the new version.

@@ -58,6 +58,24 @@ S3Task<std::string> receive_part(const Call& call, const OpenUpload& upload, std
   co_return XmlWriter("UploadPartResult").finish();
 }
 
+/// Makes one attempt of `copy_into`.
+S3Task<transfer::UploadedPart> try_part_copy(const Call& call, const OpenUpload& upload,
+                                             std::uint32_t number, std::optional<ByteRange> range,
+                                             const Bucket* destination) {
+  GODWIT_CO_TRY(const OpenSource open, co_await open_copy_source(call, range, destination));
+  const GetResult& source = open.object;
+  const ByteRange copied = range.value_or(ByteRange{0, source.info.size});
+  if (copied.offset + copied.size > source.info.size) {
+    co_return refuse(kInvalidRange, fmt::format("the source has {} bytes", source.info.size));
+  }
+  if (copied.size > kMaxPartSize) co_return refuse(kEntityTooLarge, "a part is over 5 GiB");
+  if (open.origin)
+    co_return co_await call.uploads.copy_part(upload.object.bucket, upload.id, number,
+                                              *open.origin);
+  const transfer::Incoming body{.body = source.body.get(), .size = copied.size};
+  co_return co_await send_part(call, upload, number, body, ChecksumKind::none);
+}
+
 S3Task<std::string> copy_part(const Call& call, const OpenUpload& upload, std::uint32_t number) {
   std::optional<ByteRange> range;
   if (const auto text = call.request.headers.find("x-amz-copy-source-range")) {
@@ -67,16 +85,11 @@ S3Task<std::string> copy_part(const Call& call, const OpenUpload& upload, std::u
     }
     range = ByteRange{*requested->first, requested->size};
   }
-  GODWIT_CO_TRY(const OpenSource open, co_await open_copy_source(call, range));
-  const GetResult& source = open.object;
-  const ByteRange copied = range.value_or(ByteRange{0, source.info.size});
-  if (copied.offset + copied.size > source.info.size) {
-    co_return refuse(kInvalidRange, fmt::format("the source has {} bytes", source.info.size));
-  }
-  if (copied.size > kMaxPartSize) co_return refuse(kEntityTooLarge, "a part is over 5 GiB");
-  const transfer::Incoming body{.body = source.body.get(), .size = copied.size};
+  const auto attempt = [&](const Bucket* destination) {
+    return try_part_copy(call, upload, number, range, destination);
+  };
   GODWIT_CO_TRY(const auto part,
-                co_await send_part(call, upload, number, body, ChecksumKind::none));
+                co_await copy_into<transfer::UploadedPart>(call, upload.object.bucket, attempt));
   confirm_envelope(call, transfer::decode_envelope(part.attributes));
   XmlWriter xml("CopyPartResult");
   xml.add("LastModified", timestamp(call.world.wall_now())).add("ETag", quoted(part.etag));

@@ -163,7 +163,7 @@ void combine(ReplicationMetrics& all, const ReplicationMetrics& part) {
       all, part,
       kSum(&T::writes_to_primary, &T::writes_replicated, &T::writes_failed, &T::writes_degraded,
            &T::conflicts_detected, &T::conflicts_resolved, &T::hedged_reads, &T::hedges_won,
-           &T::write_time, &T::read_time, &T::bytes_replicated),
+           &T::cache_hits, &T::cache_misses, &T::write_time, &T::read_time, &T::bytes_replicated),
       kMax(&T::failovers, &T::moving_time), matched(kNested, &TargetMetrics::name)(&T::targets),
       matched(kNested, &StoreCallMetrics::store, &StoreCallMetrics::operation)(&T::store_calls),
       kDerived(&T::average_replication_time));

@@ -294,6 +294,10 @@ Result<void> check_with_primary(const GroupConfig& config) {
 
 /// Checks that the stores can be read without a catalog and without a lock.
 Result<void> check_read_only(const GroupConfig& config) {
+  if (config.read_cache_size > 0) {
+    return invalid_value("read_cache_size", "read_only learns of each write by reading the object",
+                         "omit this setting, or use connect");
+  }
   for (const StoreConfig& store : config.stores) {
     if (store.node.empty() && !store.url.starts_with("rocksdb:")) continue;
     return invalid_value(field_of(config, store),

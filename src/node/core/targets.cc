@@ -151,7 +151,10 @@ log::GroupOptions group_options_of(const GroupConfig& config) {
           // Only a daemon sheds overload.
           .waits_for_installs = !config.sheds_overload || config.detection.others_write,
           .keep_versions = config.keep_versions,
-          .review_retention = keeps_losers ? Duration() : config.conflict_retention};
+          .review_retention = keeps_losers ? Duration() : config.conflict_retention,
+          .cache = config.read_cache_size > 0
+                       ? std::make_shared<log::BodyCache>(config.read_cache_size)
+                       : nullptr};
 }
 
 Task<std::vector<log::ReplicaSet::Setup>> LogStores::open_local(const Context& context,

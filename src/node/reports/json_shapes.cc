@@ -245,6 +245,8 @@ Shape shape_of(const ReplicationMetrics& metrics) {
            {"failovers", metrics.failovers},
            {"hedged_reads", metrics.hedged_reads},
            {"hedges_won", metrics.hedges_won},
+           {"cache_hits", metrics.cache_hits},
+           {"cache_misses", metrics.cache_misses},
            {"write_time", metrics.write_time},
            {"read_time", metrics.read_time},
            {"current_lag_ms", {lags, "{number}"}, "by target"},

@@ -5,6 +5,7 @@
 #include "base/checksum.h"
 #include "base/text.h"
 #include "primary/nodes/download.h"
+#include "primary/nodes/trailer.h"
 #include "transfer/attributes.h"
 
 namespace godwit::log {
@@ -29,6 +30,7 @@ struct RequestBody final : Body {
 
 transfer::Incoming incoming_of(const Upload& upload, Body& bytes) {
   if (upload.parts) return {.size = upload.size, .etag = upload.etag, .uploaded = &*upload.parts};
+  if (upload.origin) return {.size = upload.size, .etag = upload.etag, .origin = upload.origin};
   return {.body = &bytes,
           .size = upload.size,
           .s3_etag = upload.s3_etag,
@@ -261,6 +263,7 @@ class NodeServer::Call {
     transfer::ChecksummedBody hashed(
         server_.world_, body_,
         attributes.awaits_digest() ? attributes.kind : transfer::ChecksumKind::none);
+    TrailerReader trailer;
     write.options.receipt = &receipt;
     const auto permit = caller_->hold(call.permit, store_.name());
     const bool is_streamed = write.put && write.put->is_streamed;
@@ -270,7 +273,8 @@ class NodeServer::Call {
       Result<transfer::PrefetchedBody> bytes;
       if (write.put) {
         transfer::Incoming incoming = incoming_of(*write.put, hashed);
-        if (!write.put->parts) incoming.digest = [&hashed] { return hashed.digest(); };
+        if (incoming.body != nullptr) incoming.digest = [&hashed] { return hashed.digest(); };
+        if (write.put->has_trailer) trailer.take_over(incoming);
         bytes = co_await transfer::prefetch_body(incoming);
         if (!bytes) co_return fail(std::move(bytes).error().with(Outcome::not_applied));
       }

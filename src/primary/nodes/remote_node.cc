@@ -4,6 +4,7 @@
 
 #include "base/described.h"
 #include "primary/nodes/download.h"
+#include "primary/nodes/trailer.h"
 #include "transfer/verified_body.h"
 #include "world/trace.h"
 
@@ -21,7 +22,8 @@ Upload upload_of(const transfer::PrefetchedBody& bytes) {
   Upload upload{bytes.is_whole ? bytes.begun.size() : rest.size, rest.s3_etag, rest.etag,
                 rest.part_sizes};
   if (rest.uploaded != nullptr) upload.parts = *rest.uploaded;
-  upload.is_streamed = !bytes.is_whole && !upload.parts;
+  upload.is_streamed = bytes.is_stream();
+  upload.origin = rest.origin;
   return upload;
 }
 
@@ -248,10 +250,9 @@ Task<std::string> RemoteNode::send(const Context& context, const http::RpcClient
                                    const std::string& name, const std::string& request,
                                    transfer::PrefetchedBody* bytes) {
   if (contact_.is_omitted) co_return fail(*silence_);
-  if (bytes != nullptr && bytes->rest.uploaded != nullptr) bytes = nullptr;
   const std::string frame = codec::Frame{.payload = request}.bytes();
   MemoryBody nothing("");
-  const bool is_streamed = bytes != nullptr && !bytes->is_whole;
+  const bool is_streamed = bytes != nullptr && bytes->is_stream();
   const ByteSpan begun = bytes != nullptr ? as_bytes(bytes->begun) : ByteSpan();
   ChainedBody object(begun, is_streamed ? *bytes->rest.body : nothing);
   ChainedBody body(as_bytes(frame), object);
@@ -367,6 +368,11 @@ RemoteNode::Answer<Receipt> RemoteNode::write(const Context& context, WriteCall 
   const StageTimer stage(context, StageKind::forward, name());
   Receipt* const receipt = write.options.receipt;
   if (bytes != nullptr) write.put = upload_of(*bytes);
+  std::optional<TrailerWriter> trailed;
+  if (bytes != nullptr && bytes->rest.seal) {
+    write.put->has_trailer = true;
+    bytes = &trailed.emplace(*bytes).as_stream();
+  }
   const bool ends_with_epoch = !write.put || !write.put->is_streamed;
   Permitted permit(*this, context);
   Forwarded<WriteCall> arguments = forwarded(context, std::move(write));

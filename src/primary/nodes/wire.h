@@ -71,6 +71,8 @@ struct Upload {
   std::optional<transfer::Uploaded> parts = {};  ///< take the place of the bytes
   /// The sender cannot repeat the put, so the receiver passes it on if the primary moves.
   bool is_streamed = false;
+  std::optional<transfer::Origin> origin = {};  ///< takes the place of the bytes
+  bool has_trailer = false;                     ///< see trailer.h
 };
 
 struct BodyQuery {

@@ -21,6 +21,7 @@ std::string describe_move(const MoveReport& move) {
 
 void Monitor::attach(MemberOptions& store) {
   store.on_health_change = [this] { is_due_.notify_all(); };
+  store.take_suspicion = [this] { return writes_.take_suspicion() || reads_.take_suspicion(); };
   store.on_arrival = [this, name = store.replica.store](const std::string& key, const Error* hole) {
     Event event{.type = EventType::write_replicated, .target = name, .key = key};
     if (hole != nullptr) {
@@ -47,6 +48,7 @@ void Monitor::record_put(const Member& primary, const Result<Receipt>& result) {
   constexpr Duration kOverloadMemory = 3s;
   if (result) return refusal_.reset();
   const Error& error = result.error();
+  writes_.record_failure(error);
   if (error.code() == Code::throttled) overloaded_until_ = world_.mono_now() + kOverloadMemory;
   if ((error.code() != Code::no_space && error.code() != Code::permission_denied) ||
       error.where().store != primary.store().identity().url)

@@ -6,6 +6,7 @@
 #include "base/timestamp.h"
 #include "group/probe.h"
 #include "group/versions.h"
+#include "primary/serving/addressing.h"
 #include "primary/serving/listings.h"
 #include "primary/serving/status.h"
 #include "primary/serving/verifier.h"
@@ -13,7 +14,6 @@
 #include "replica/decide/decide.h"
 #include "replica/decide/history.h"
 #include "replica/format/upload_state.h"
-#include "replica/format/version_key.h"
 #include "transfer/attributes.h"
 
 namespace godwit::log {
@@ -26,11 +26,6 @@ constexpr Duration kExpiryInterval = std::chrono::hours(1);
 /// A later process finishes the installs that take longer.
 constexpr Duration kCloseTimeout = std::chrono::seconds(30);
 constexpr Duration kLastScanTimeout = std::chrono::seconds(5);
-
-Result<void> check_addressable(const std::string& key) {
-  const replica::KeyKind& kind = replica::kind_of(key);
-  return kind.is_addressable && !kind.is_user_data ? check_key(key) : check_user_key(key);
-}
 
 Result<void> check_write(const std::string& key, const WriteParams& options) {
   if (options.merge || options.time || !options.region.empty()) {
@@ -313,9 +308,11 @@ bool PrimaryGroup::must_refresh(const std::string& key, bool wants_latest) const
 
 Task<void> PrimaryGroup::refresh(const Context& context, const std::string& key) {
   GODWIT_CO_CHECK(co_await replica().importer().adopt_early(context, key));
-  if (options_.detection.others_write)
-    GODWIT_CO_CHECK(co_await replica().installer().inspect(context, key));
-  co_return Result<void>();
+  if (!options_.detection.others_write) co_return Result<void>();
+  monitor_.reads().begin();
+  const Result<ExternalChange> inspected = co_await replica().installer().inspect(context, key);
+  monitor_.reads().end(inspected);
+  co_return inspected ? Result<void>() : fail(inspected.error());
 }
 
 Task<Receipt> PrimaryGroup::apply(const Context& context, const std::string& key,
@@ -330,7 +327,6 @@ Task<Receipt> PrimaryGroup::apply(const Context& context, const std::string& key
   const MonoTime begun = world_.mono_now();
   GODWIT_CO_CHECK(check_write(key, options));
   if (is_part_of_completion(key, operation)) co_return Receipt();
-  stores_->local().note_request();
   if (must_refresh(key, true)) {
     Result<void> fresh = co_await refresh(context, key);
     // Whether a bucket exists, and is empty, depends on all its keys.
@@ -450,32 +446,24 @@ Task<format::Row> PrimaryGroup::prepare_content(const Context& context, Leader& 
   } else {
     const Mode mode = options.mode.value_or(stores_->policy().mode);
     const bool is_current = !options.imported;
+    std::optional<transfer::Origin>& origin = bytes.rest.origin;
+    if (origin) GODWIT_CO_CHECK(co_await resolve_origin(context, replica(), bytes.rest));
     GODWIT_CO_TRY(StagedBody body,
                   co_await leader.stage(context, key, options.metadata, bytes, mode, is_current));
     *content.mutable_body() = body.body;
+    if (origin) content.mutable_body()->set_origin_id(origin->body_id);
+    if (origin) content.mutable_body()->set_origin_offset(origin->range.offset);
     attributes.set_etag(body.etag);
     bodies.push_back(std::move(body));
   }
-  if (!options.attributes.empty())
+  if (bytes.rest.seal) {
+    attributes.set_checksums(bytes.rest.seal());
+    (*attributes.mutable_user_metadata())[transfer::kEnvelopeMetadata] =
+        transfer::decode_envelope(attributes.checksums());
+  } else if (!options.attributes.empty()) {
     attributes.set_checksums(transfer::with_digest(options.attributes, bytes.rest));
-  co_return content;
-}
-
-Result<RowFinder> PrimaryGroup::finder_of(const std::string& key) const {
-  auto older = replica::parse_version_key(key);
-  if (!older) {
-    GODWIT_CHECK(check_addressable(key));
-    return [&key](const Rows& rows) { return rows.find({table_of(key), key}); };
   }
-  return [name = *std::move(older)](const Rows& rows) -> Result<OptionalRow> {
-    GODWIT_TRY(OptionalRow version, find_older_version(rows, name.key, name.id));
-    if (version) return version;
-    // A version can become current and be replaced again between two lookups of a caller.
-    GODWIT_TRY(version, rows.find({.key = name.key}));
-    if (version && !name.id.empty() && version->attributes().version_id() == name.id)
-      return version;
-    return rows.find({format::RETAINED, name.key, version_subkey(name.id)});
-  };
+  co_return content;
 }
 
 /// Returns the store whose catalog serves a read.
@@ -495,7 +483,16 @@ Task<group::ReadResult> PrimaryGroup::read(const Context& context, const std::st
   const std::vector<Peer*> targets =
       options.from.empty() ? router_->targets_for(options) : std::vector<Peer*>();
   const Peer* server = source;
-  const BodyReader from_targets = [&](const format::Body& body) -> Task<GetResult> {
+  // Whoever names a store wants to see that store's copy.
+  BodyCache* const cache =
+      options.from.empty() || options.may_be_local ? options_.cache.get() : nullptr;
+  bool is_cached = false;
+  const BodyReader preferred = [&](const format::Body& body) -> Task<GetResult> {
+    if (cache != nullptr) {
+      Result<GetResult> cached = cache->open(body, options.range);
+      is_cached = cached.has_value();
+      if (is_cached) co_return cached;
+    }
     for (Peer* const target : targets) {
       const auto open = [&](const Context& each) {
         return target->open_body(each, body, options.range);
@@ -513,12 +510,15 @@ Task<group::ReadResult> PrimaryGroup::read(const Context& context, const std::st
     }
     co_return no_such_object();
   };
-  GODWIT_CO_TRY(Replica::Object object,
-                co_await source->replica()->get(context, find, options.range,
-                                                targets.empty() ? nullptr : from_targets));
-  if (server == source && object.row.has_body() && options.from.empty() &&
+  GODWIT_CO_TRY(
+      Replica::Object object,
+      co_await source->replica()->get(context, find, options.range,
+                                      targets.empty() && cache == nullptr ? nullptr : preferred));
+  if (server == source && !is_cached && object.row.has_body() && options.from.empty() &&
       router_->excludes_primary(options))
     co_return fail(Code::unavailable, "no target has the object's latest version");
+  if (cache != nullptr && object.row.has_body() && !options.range)
+    cache->fill_from(object.row.body(), object.content);
   co_return group::ReadResult{std::move(object.content),
                               version_of(object.row, source->options().replica.region),
                               server->name()};
@@ -528,10 +528,9 @@ Task<group::ReadResult> PrimaryGroup::get(const Context& context, const std::str
                                           const ReadOptions& options) {
   const MonoTime begun = world_.mono_now();
   GODWIT_CO_TRY(const RowFinder find, finder_of(key));
-  if (replica::kind_of(key).is_user_data) stores_->local().note_request();
   // The GET of an installed body shows whether that is still the object. An error shows nothing.
   const bool may_miss_change =
-      replica().installer().has_work_for(key) ||
+      options_.cache || replica().installer().has_work_for(key) ||
       options.preference.value_or(options_.read_preference) != ReadPreference::primary;
   if (must_refresh(key, may_miss_change)) GODWIT_CO_CHECK(co_await refresh(context, key));
   monitor_.reads().begin();
@@ -589,6 +588,7 @@ GroupStatus PrimaryGroup::status() const {
 ReplicationMetrics PrimaryGroup::metrics() const {
   ReplicationMetrics metrics = metrics_;
   add_target_metrics(status_of(world_, *stores_), *stores_, metrics);
+  if (options_.cache) options_.cache->add_counts(metrics);
   return metrics;
 }
 

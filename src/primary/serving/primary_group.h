@@ -1,5 +1,6 @@
 #pragma once
 
+#include "group/body_cache.h"
 #include "group/client_stream.h"
 #include "group/interface/group_interface.h"
 #include "group/record_journal.h"
@@ -20,6 +21,7 @@ struct GroupOptions {
   bool waits_for_installs = false;
   Duration keep_versions{};
   Duration review_retention{};
+  std::shared_ptr<BodyCache> cache = {};  ///< may be null; shared by the stores of a mesh
   /// Absent if the caller watches the status and emits its events.
   std::optional<group::StatusLimits> alerts = {};
   /// See ReplicaSet::Observers.
@@ -97,7 +99,6 @@ class PrimaryGroup final : public group::GroupInterface {
                                         const ReadOptions& options);
   [[nodiscard]] Task<group::ReadResult> read(const Context& context, const std::string& key,
                                              const RowFinder& find, const ReadOptions& options);
-  [[nodiscard]] Result<RowFinder> finder_of(const std::string& key) const;
   /// Returns true if the log has grown meanwhile.
   asio::awaitable<bool> scan_where_due(const Context& context);
   [[nodiscard]] asio::awaitable<void> maintain();

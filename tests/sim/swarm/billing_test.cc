@@ -2,8 +2,10 @@
 
 #include <fmt/format.h>
 
+#include "base/checksum.h"
 #include "sim/swarm/script_fixture.h"
 #include "store/layers/around.h"
+#include "store/objects.h"
 
 namespace godwit::swarm {
 namespace {
@@ -14,6 +16,8 @@ using namespace std::chrono_literals;
 struct Account {
   std::map<std::string, int> overhead;  ///< the requests without client data, by call and key
   std::vector<std::string> downloads;   ///< the names of plain objects and spares
+  int data_writes = 0;
+  int copies = 0;
   bool copies_parts = true;
   Duration put_delay{};  ///< for client data
 };
@@ -33,12 +37,14 @@ class HostedStore final : public Around {
                        const PutOptions& options) override {
     CopySource direct = source;
     direct.store = &inner();
+    ++account_.copies;
     co_return co_await Around::copy(context, key, direct, options);
   }
   Task<PartInfo> copy_part(const Context& context, const UploadId& upload, PartPosition position,
                            const CopySource& source) override {
     CopySource direct = source;
     direct.store = &inner();
+    ++account_.copies;
     co_return co_await Around::copy_part(context, upload, position, direct);
   }
 
@@ -50,6 +56,7 @@ class HostedStore final : public Around {
     } else if (call.operation == godwit::Operation::get) {
       account_.downloads.emplace_back(call.key);
     } else if (call.operation == godwit::Operation::put) {
+      ++account_.data_writes;
       GODWIT_CO_CHECK(co_await context.sleep(account_.put_delay));
     }
     co_return context;
@@ -97,6 +104,32 @@ class Billing : public ScriptedTest {
         << testing::PrintToString(downloads);
   }
 
+  /// Copies `range` of "draft" to the first part of the upload at `target`, and returns the ETag.
+  std::string copy_part(const std::string& target, ByteRange range) {
+    const std::string bytes =
+        fmt::format("bytes={}-{}", range.offset, range.offset + range.size - 1);
+    return send_unjudged({"PUT",
+                          target + "&partNumber=1",
+                          "",
+                          {{kSource, "/docs/draft"}, {"x-amz-copy-source-range", bytes}}})
+        .element("ETag");
+  }
+  void settle_and_clear() {
+    settle();
+    wait(5s);
+    for (auto& [name, account] : accounts_) account = {};
+  }
+  void expect_no_transfer(const std::string& key, const std::string& body) {
+    settle();
+    for (const auto& [name, account] : accounts_) {
+      EXPECT_TRUE(installs(name, "docs/" + key, body)) << name;
+      EXPECT_EQ(account.downloads, Keys()) << name;
+      EXPECT_EQ(account.data_writes, 0) << name;
+    }
+    EXPECT_EQ(send_unjudged({"GET", "/docs/" + key}).body, body);
+  }
+
+  static constexpr const char* kSource = "x-amz-copy-source";
   std::map<std::string, Account> accounts_;
 };
 
@@ -135,6 +168,80 @@ TEST_P(BilledDownloads, copied_bodies_give_their_space_back) {
   for (const char* const store : {"a", "b"}) EXPECT_EQ(needless_spares_of(store), Keys());
 }
 
+TEST_P(BilledDownloads, an_encrypted_stream_is_written_once) {
+  const http::Headers::Field encryption{"x-amz-server-side-encryption", "AES256"};
+  ASSERT_EQ(send_unjudged({"PUT", "/docs/first", "key", {encryption}}).summary(), "200");
+  wait(3min);  // A name is free only after the late writes of earlier processes.
+  settle_and_clear();
+  const std::string body(8 * kMiB + 1, 'e');
+  ASSERT_EQ(send_unjudged({"PUT", "/docs/k", body, {encryption}}).summary(), "200");
+  settle();
+  for (const auto& [name, account] : accounts_) {
+    EXPECT_EQ(account.data_writes, 1) << name;
+    EXPECT_EQ(account.copies, 0) << name;
+  }
+  const test::S3Response read = send_unjudged({"GET", "/docs/k"});
+  EXPECT_TRUE(read.body == body);
+  EXPECT_EQ(read.header("etag"), '"' + to_hex(md5(as_bytes(body))) + '"');
+}
+
+TEST_P(BilledDownloads, a_rename_downloads_and_uploads_nothing) {
+  const std::string body(kLarge, 'a');
+  put_object("draft", body);
+  settle_and_clear();
+  const test::S3Response copy = send_unjudged({"PUT", "/docs/k", "", {{kSource, "/docs/draft"}}});
+  ASSERT_EQ(send_unjudged({"DELETE", "/docs/draft"}).summary(), "204");
+  EXPECT_EQ(copy.element("ETag"), '"' + to_hex(md5(as_bytes(body))) + '"');
+  expect_no_transfer("k", body);
+}
+
+TEST_P(BilledDownloads, a_copy_of_an_upload_or_of_its_ranges_downloads_and_uploads_nothing) {
+  const std::string first = std::string(kMiB, 'a') + std::string(4 * kMiB, 'b');
+  const std::string second(kLarge, 'c');
+  upload("draft", {first, second});
+  settle_and_clear();
+  const test::S3Response copy = send_unjudged({"PUT", "/docs/j", "", {{kSource, "/docs/draft"}}});
+  EXPECT_EQ(copy.element("ETag"), '"' + to_hex(md5(as_bytes(first + second))) + '"');
+  const std::string target =
+      "/docs/k?uploadId=" + send_unjudged({"POST", "/docs/k?uploads"}).element("UploadId");
+  const std::string etag = copy_part(target, {kMiB, 4 * kMiB + kLarge});
+  EXPECT_EQ(etag, '"' + to_hex(md5(as_bytes(first.substr(kMiB) + second))) + '"');
+  wait(2s);
+  ASSERT_EQ(send_unjudged({"POST", target, test::completion_xml(std::vector{etag})}).summary(),
+            "200");
+  expect_no_transfer("k", first.substr(kMiB) + second);
+  EXPECT_EQ(send_unjudged({"GET", "/docs/j"}).body, first + second);
+}
+
+TEST_P(BilledDownloads, a_range_inside_a_block_is_copied_from_each_stores_own_bytes) {
+  const std::string body = "head" + std::string(kLarge, 'a');
+  put_object("draft", body);
+  settle_and_clear();
+  const std::string target =
+      "/docs/k?uploadId=" + send_unjudged({"POST", "/docs/k?uploads"}).element("UploadId");
+  const std::string etag = copy_part(target, {1, kLarge});
+  wait(2s);
+  ASSERT_EQ(send_unjudged({"POST", target, test::completion_xml(std::vector{etag})}).summary(),
+            "200");
+  settle();
+  EXPECT_TRUE(holds("b", "docs/k", body.substr(1, kLarge)));
+  for (const auto& [name, account] : accounts_)
+    EXPECT_EQ(account.downloads, Keys{"docs/draft"}) << name;
+}
+
+TEST_P(BilledDownloads, a_copy_succeeds_although_one_store_has_lost_the_source) {
+  const std::string body(kLarge, 'a');
+  for (const std::string store : {"a", "b"}) {
+    put_object("draft", body);
+    settle();
+    ASSERT_TRUE(result_of(remove_one(context_, cluster_.store(store), "docs/draft")));
+    EXPECT_EQ(send_unjudged({"PUT", "/docs/" + store, "", {{kSource, "/docs/draft"}}}).summary(),
+              "200");
+    settle();
+    for (const char* const each : {"a", "b"}) EXPECT_TRUE(installs(each, "docs/" + store, body));
+  }
+}
+
 INSTANTIATE_TEST_SUITE_P(
     , BilledDownloads,
     testing::Values(Variant{.mode = Mode::async, .stores = 2},
@@ -142,6 +249,28 @@ INSTANTIATE_TEST_SUITE_P(
                     Variant{.mode = Mode::semi_sync, .stores = 2},
                     Variant{.mode = Mode::sync, .stores = 2, .versioning = "Enabled"}),
     testing::PrintToStringParamName());
+
+class CachedReads : public Billing {
+ protected:
+  CachedReads() { cluster_.options().read_cache_size = 4 * kMiB; }
+};
+
+TEST_P(CachedReads, download_each_version_once) {
+  for (const char letter : {'a', 'b'}) {
+    const std::string body(kLarge, letter);
+    put_object("k", body);
+    settle_and_clear();
+    for (int i = 0; i < 3; ++i) EXPECT_EQ(send_unjudged({"GET", "/docs/k"}).body, body);
+    EXPECT_EQ(send_unjudged({"GET", "/docs/k", "", {{"range", "bytes=1-2"}}}).body,
+              body.substr(1, 2));
+    EXPECT_EQ(accounts_["a"].downloads.size() + accounts_["b"].downloads.size(), 1U);
+  }
+  ASSERT_EQ(send_unjudged({"DELETE", "/docs/k"}).summary(), "204");
+  EXPECT_EQ(send_unjudged({"GET", "/docs/k"}).status, 404);
+}
+
+INSTANTIATE_TEST_SUITE_P(, CachedReads, testing::Values(Variant{.stores = 2}),
+                         testing::PrintToStringParamName());
 
 class BilledRequests : public Billing {
  protected:
@@ -157,7 +286,24 @@ class BilledRequests : public Billing {
   int puts_ = 0;
 };
 
-TEST_P(BilledRequests, a_put_every_30_seconds_costs_at_most_36000_other_requests_a_day) {
+TEST_P(BilledRequests, successful_calls_cause_no_further_health_checks) {
+  put_every_30_seconds(2min);
+  settle_and_clear();
+  for (int i = 0; i < 200; ++i) {
+    put_object(std::to_string(i), i % 2 == 0 ? "1" : std::string(kLarge, '1'));
+    EXPECT_EQ(send_unjudged({"GET", "/docs/0"}).body, "1");
+    wait(3s);
+  }
+  for (const auto& [store, account] : accounts_) {
+    int checks = 0;
+    for (const auto& [call, count] : account.overhead)
+      checks += call.starts_with("head") ? count : 0;
+    RecordProperty("heads_at_" + store, checks);
+    EXPECT_LE(checks, 80) << store << ": " << testing::PrintToString(account.overhead);
+  }
+}
+
+TEST_P(BilledRequests, a_put_every_30_seconds_costs_at_most_16000_other_requests_a_day) {
   constexpr Duration kPeriod = 1h;  // includes a checkpoint
   put_every_30_seconds(2min);
   for (auto& [store, account] : accounts_) account.overhead.clear();
@@ -166,7 +312,7 @@ TEST_P(BilledRequests, a_put_every_30_seconds_costs_at_most_36000_other_requests
     int per_day = 0;
     for (const auto& [call, count] : account.overhead) per_day += count * int{24h / kPeriod};
     RecordProperty("daily_requests_to_" + store, per_day);
-    EXPECT_LE(per_day, 36'000) << store << ": " << testing::PrintToString(account.overhead);
+    EXPECT_LE(per_day, 16'000) << store << ": " << testing::PrintToString(account.overhead);
   }
 
   if (!GetParam().degrades) return;

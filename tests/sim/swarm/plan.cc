@@ -53,6 +53,7 @@ constexpr auto kIngredients = std::to_array<IngredientRow>({
     {"degrade", 40, kPrimary},
     {"failback", 25, kPrimary},
     {"stale_reads", 15, kEtcd},
+    {"read_cache", 25},
     {"shards", 20, kPrimary},
     {"encryption", 25},
     {"events", 20, kPrimary},

@@ -68,6 +68,7 @@ Cluster::Options options_of(const Plan& plan, Story& story, Subscriber& subscrib
   if (plan.has(Ingredient::degrade)) options.on_insufficient_acks = OnInsufficientAcks::degrade;
   if (plan.has(Ingredient::failback)) options.failover.failback = Failback::automatic;
   if (plan.has(Ingredient::stale_reads)) options.max_staleness = kMaxStaleness;
+  if (plan.has(Ingredient::read_cache)) options.read_cache_size = 16 * kKiB;
   if (plan.has(Ingredient::keep_versions)) options.keep_versions = 24h;
   if (plan.has(Ingredient::scrub)) options.scrub_interval = 5s;
   if (plan.has(Ingredient::distance)) options.round_trip = 100ms;

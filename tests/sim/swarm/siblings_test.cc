@@ -153,6 +153,7 @@ TEST_P(TwoDisksAlone, only_a_forced_failover_promotes_the_sibling) {
   EXPECT_EQ(status().copies_written, 1U);
   wait(1s);
   cluster_.set_away("a", true);
+  wait(30s);  // No call fails, so only the regular check notices the loss.
   EXPECT_FALSE(becomes_primary("c"));
   EXPECT_THAT(status().failover_hold.value_or(FailoverHold()).why,
               testing::HasSubstr("no reachable target is known to be in sync"));

@@ -538,6 +538,7 @@ TEST_P(NewDataDir, a_failed_primary_is_replaced_before_the_scans_end) {
   wait(2s);
   EXPECT_EQ(read(), "kept");
   cluster_.set_away("a", true);
+  EXPECT_EQ(read(), "kept");  // The failure at "a" starts the frequent checks.
   ASSERT_TRUE(until([this] { return cluster_.primary() == "b"; }, 10s));
   EXPECT_EQ(read(), "kept");
   put("after the failover");

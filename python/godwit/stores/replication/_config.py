@@ -104,6 +104,8 @@ class ReplicationConfig:
     after_failover_command: str = ""
     """A shell command that runs after any failover or switchover, until it succeeds."""
     failover_command_timeout_seconds: float = 30.0
+    read_cache_size: int = 0
+    """Bytes of memory for recently read items, which are never stale. 0 turns the cache off."""
 
     def __post_init__(self) -> None:
         # The engine distinguishes a chosen policy from the default.
@@ -134,6 +136,8 @@ class ReplicationConfig:
         if not self.max_replication_lag_ms >= 0:
             raise InvalidArgumentError("max_replication_lag_ms is negative")
         seconds_to_keep(self.keep_versions)
+        if not isinstance(self.read_cache_size, int) or self.read_cache_size < 0:
+            raise InvalidArgumentError(f"read_cache_size is {self.read_cache_size!r}: pass a number of bytes")
         for target in known:
             _check_positive(target, "sync_timeout_seconds", "max_retry_attempts")
 

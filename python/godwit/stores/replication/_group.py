@@ -88,6 +88,7 @@ def group_spec(primary: Any, config: ReplicationConfig) -> GroupSpec:
             else ConflictResolution(config.conflict_resolution).value
         ),
         "keep_versions": seconds_to_keep(config.keep_versions),
+        "read_cache_size": config.read_cache_size,
         "max_replication_lag": config.max_replication_lag_ms / 1000,
         "health_check_interval": (
             config.health_check_interval_seconds if config.enable_health_checks else _SELDOM

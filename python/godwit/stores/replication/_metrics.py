@@ -50,6 +50,20 @@ class ReplicationMetrics:
         self._lag_ms: dict[str, float] = {}
         self._time_ms = 0.0
 
+    @property
+    def cache_hits(self) -> int:
+        """The reads that the cache of `ReplicationConfig.read_cache_size` has served."""
+        return self._cache_count("cache_hits")
+
+    @property
+    def cache_misses(self) -> int:
+        """The reads that this cache could not serve."""
+        return self._cache_count("cache_misses")
+
+    def _cache_count(self, name: str) -> int:
+        engine = self._engine.opened if self._engine else None
+        return int(json.loads(engine.metrics())[name]) if engine else 0
+
     def record_primary_write(self) -> None:
         with self._lock:
             self._counts["writes_to_primary"] += 1
