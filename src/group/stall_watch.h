@@ -36,7 +36,7 @@ class StallWatch {
   void record_failure(const Error& error) {
     const Code code = error.code();
     has_failed_ |= code != Code::not_found && code != Code::precondition_failed &&
-                   code != Code::invalid_argument;
+                   code != Code::invalid_argument && code != Code::unsupported;
   }
   /// Returns true if a call has failed since the last call of this function, or stalls.
   [[nodiscard]] bool take_suspicion() {

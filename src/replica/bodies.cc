@@ -390,7 +390,7 @@ bool Bodies::can_copy_range(const format::Location& body, ByteRange range,
   if (!has_object || !store.server_side_copy) return false;
   if (range.size == body.size() && !md5.empty()) return range.size <= store.max_put_size;
   const Piece piece{.key = {}, .range = range};
-  return (!md5.empty() || store.etag_is_md5) && can_copy({&piece, 1});
+  return (!md5.empty() || store.put_returns_md5) && can_copy({&piece, 1});
 }
 
 Task<PutResult> Bodies::copy_range(const Context& context, const format::Location& body,
@@ -398,16 +398,26 @@ Task<PutResult> Bodies::copy_range(const Context& context, const format::Locatio
                                    std::string& md5) {
   const std::string& key = body.has_spare_object() ? body.spare_object() : body.key();
   const std::string etag = body.has_spare_object() ? "" : body.store_etag();
-  const PutOptions options{.metadata = metadata};
   const bool is_whole = range.size == body.size();
-  if (is_whole && !md5.empty()) {
-    const CopySource source{&store_, key, etag, std::nullopt, MetadataFrom::options, range.size};
-    co_return co_await store_.copy(context, to, source, options);
+  const auto source = co_await head(context, body);
+  if (!source) co_return fail(Error(source.error()).with(Outcome::not_applied));
+  // Only the copy of a part can take a range, reports the MD5 at every service, and inherits no
+  // tags. A service without tags would refuse the header that drops them.
+  Result<PutResult> copied;
+  if (is_whole && !md5.empty() && source->metadata.tags.empty()) {
+    const CopySource whole{&store_, key, etag, std::nullopt, MetadataFrom::options, range.size};
+    const PutOptions options{.metadata = metadata, .content_etag = md5};
+    copied = co_await store_.copy(context, to, whole, options);
+  } else {
+    const std::array pieces{Piece{key, range, is_whole}};
+    const PutOptions options{.metadata = metadata};
+    std::string* const wanted_md5 = md5.empty() ? &md5 : nullptr;
+    copied = co_await copy_pieces(context, pieces, etag, to, options, wanted_md5);
   }
-  // Only the copy of a part can take a range, and reports the MD5 at every service.
-  const std::array pieces{Piece{key, range, is_whole}};
-  std::string* const wanted_md5 = md5.empty() ? &md5 : nullptr;
-  co_return co_await copy_pieces(context, pieces, etag, to, options, wanted_md5);
+  if (!copied || body.has_spare_object() || copied->etag == etag) co_return copied;
+  // Some services ignore the condition on the source, whose name may have had another body.
+  const auto unchanged = co_await head(context, body);
+  co_return unchanged ? std::move(copied) : fail(Error(unchanged.error()).with(Outcome::unknown));
 }
 
 Task<PutResult> Bodies::stream(const Context& context, const GetResult& source,

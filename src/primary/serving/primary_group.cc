@@ -517,7 +517,10 @@ Task<group::ReadResult> PrimaryGroup::read(const Context& context, const std::st
   if (server == source && !is_cached && object.row.has_body() && options.from.empty() &&
       router_->excludes_primary(options))
     co_return fail(Code::unavailable, "no target has the object's latest version");
-  if (cache != nullptr && object.row.has_body() && !options.range)
+  // Another program can change the metadata of its own object, and keep the ETag.
+  const bool may_change =
+      options_.detection.others_write && !object.row.body().adopted_etag().empty();
+  if (cache != nullptr && object.row.has_body() && !options.range && !may_change)
     cache->fill_from(object.row.body(), object.content);
   co_return group::ReadResult{std::move(object.content),
                               version_of(object.row, source->options().replica.region),

@@ -18,6 +18,7 @@ struct Account {
   std::vector<std::string> downloads;   ///< the names of plain objects and spares
   int data_writes = 0;
   int copies = 0;
+  std::function<Task<void>()> before_copy = {};  ///< runs once; the copy then ignores its condition
   bool copies_parts = true;
   Duration put_delay{};  ///< for client data
 };
@@ -38,6 +39,10 @@ class HostedStore final : public Around {
     CopySource direct = source;
     direct.store = &inner();
     ++account_.copies;
+    if (const auto interfere = std::exchange(account_.before_copy, nullptr)) {
+      GODWIT_CO_CHECK(co_await interfere());
+      direct.if_match.clear();
+    }
     co_return co_await Around::copy(context, key, direct, options);
   }
   Task<PartInfo> copy_part(const Context& context, const UploadId& upload, PartPosition position,
@@ -227,6 +232,24 @@ TEST_P(BilledDownloads, a_range_inside_a_block_is_copied_from_each_stores_own_by
   EXPECT_TRUE(holds("b", "docs/k", body.substr(1, kLarge)));
   for (const auto& [name, account] : accounts_)
     EXPECT_EQ(account.downloads, Keys{"docs/draft"}) << name;
+}
+
+TEST_P(BilledDownloads, a_service_that_ignores_the_condition_of_a_copy_delivers_no_other_bytes) {
+  const std::string body(kLarge, 'a');
+  put_object("draft", body);
+  settle_and_clear();
+  accounts_["a"].before_copy = [this]() -> Task<void> {
+    MemoryBody other(std::string(kLarge, 'b'));
+    const std::string key = "docs/draft";
+    const PutOptions options;
+    GODWIT_CO_CHECK(co_await cluster_.store("a").put(context_, key, {&other, kLarge}, options));
+    co_return Result<void>();
+  };
+  const test::S3Response copy = send_unjudged({"PUT", "/docs/k", "", {{kSource, "/docs/draft"}}});
+  settle();
+  const std::string content = send_unjudged({"GET", "/docs/k"}).body;
+  EXPECT_EQ(copy.element("ETag"), '"' + to_hex(md5(as_bytes(content))) + '"');
+  for (const char* const store : {"a", "b"}) EXPECT_TRUE(installs(store, "docs/k", content, 2min));
 }
 
 TEST_P(BilledDownloads, a_copy_succeeds_although_one_store_has_lost_the_source) {
