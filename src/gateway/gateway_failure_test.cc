@@ -147,8 +147,10 @@ TEST_F(GatewayFailureTest, a_failing_store_body_never_looks_like_a_complete_obje
   target_faults_.break_body = 500;
   EXPECT_EQ(get("/data/small"), "500 InternalError");
   EXPECT_EQ(get("/data/large"), "200 truncated");
-  EXPECT_EQ(status({"PUT", "/data/copy", "", {{"x-amz-copy-source", "data/large"}}}),
-            "500 InternalError");
+  // Only a copy that needs a new checksum reads its source.
+  const std::vector<http::Headers::Field> copy{{"x-amz-copy-source", "data/large"},
+                                               {"x-amz-checksum-algorithm", "SHA256"}};
+  EXPECT_EQ(status({"PUT", "/data/copy", "", copy}), "500 InternalError");
   EXPECT_EQ(get("/data/copy"), "404 NoSuchKey");
   // Fail the body after its last byte, as a checksum error does. The client must get a short body.
   faults_.break_body = kMiB;
