@@ -246,7 +246,13 @@ class Verifier {
     GODWIT_CO_CHECK(context_.check());
     if (!verdict || *verdict > Verdict::in_flight) {
       const RowKey name = row ? RowKey::of(*row) : RowKey{.key = key};
-      GODWIT_CO_TRY(const bool has_moved, co_await is_in_flight(member, name, row));
+      GODWIT_CO_TRY(bool has_moved, co_await is_in_flight(member, name, row));
+      if (!has_moved && verdict == Verdict::extra) {
+        // The install of a delete may have ended since the listing.
+        const auto object = co_await member.store().head(context_, key);
+        GODWIT_CO_TRY(has_moved, co_await is_in_flight(member, name, row));
+        has_moved |= replica::is_not_found(object);
+      }
       if (has_moved) verdict = Verdict::in_flight;
     }
     VerifyReport& found = report_.found;
