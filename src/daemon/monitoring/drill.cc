@@ -158,16 +158,17 @@ class Drill {
   /// Deletes objects left by interrupted drills.
   asio::awaitable<void> remove_leftovers() {
     const ListRange range{.prefix = std::string(drill_folder_of(session_.hosting().shard))};
-    const auto entries = co_await node::list_objects(session_, range, kMaxLeftovers, {});
+    const auto entries =
+        co_await node::list_objects(session_, range, kMaxLeftovers, {.timeout = kReadTimeout});
     if (!entries) co_return;  // the next drill tries again
     for (const ListEntry& entry : *entries) {
-      const auto head =
-          co_await node::head_object(session_, entry.key, {.preference = ReadPreference::primary});
+      const auto head = co_await node::head_object(
+          session_, entry.key, {.preference = ReadPreference::primary, .timeout = kReadTimeout});
       if (!head) continue;
       const auto& user = head->info.metadata.user;
       const auto maker = user.find(kMadeBy);
       if (maker == user.end() || maker->second != kDrill) continue;
-      (void)co_await node::remove_object(session_, entry.key, {});
+      (void)co_await node::remove_object(session_, entry.key, {.timeout = kReadTimeout});
     }
   }
 
