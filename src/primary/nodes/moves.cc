@@ -523,11 +523,7 @@ asio::awaitable<std::vector<Candidate>> NodeSet::Moves::find_holders() {
     GODWIT_CO_TRY(LogState log, co_await store.describe(limited));
     // A target completes a write of a weaker mode without the body, which follows later.
     const Position& reached = is_async ? log.complete : log.applied;
-    // Once the stop is over, a hole prevents a failover no more than before the stop.
-    const bool has_only_holes =
-        !set_.is_draining_ && store.report().holes > 0 && store.state().uninstalled == 0;
-    const bool has_bodies =
-        is_async || has_only_holes || (own && log.missing_bodies <= own->missing_bodies);
+    const bool has_bodies = is_async || (own && log.missing_bodies <= own->missing_bodies);
     if (store.is_remote() && !log.is_filling && has_bodies && reached.epoch == goal.epoch &&
         reached.index >= goal.index)
       holders.push_back(store.name());
