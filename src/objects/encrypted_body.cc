@@ -121,8 +121,7 @@ transfer::Incoming EncryptingBody::incoming() {
   return {.body = this,
           .size = encrypted_size(*plain_.size),
           .s3_etag = true,
-          .may_buffer = plain_.may_buffer,
-          .interrupt = plain_.interrupt};
+          .may_buffer = plain_.may_buffer};
 }
 
 Task<std::size_t> EncryptingBody::read(MutableByteSpan into) {

@@ -111,12 +111,10 @@ std::string Payload::md5() const { return to_hex(as_bytes(expected_md5_)); }
 
 S3Result<transfer::Incoming> Payload::incoming() {
   GODWIT_TRY(const Bytes declared, size());
-  return transfer::Incoming{.body = this,
-                            .size = declared,
-                            .s3_etag = true,
-                            .etag = md5(),
-                            .interrupt = [this] { exchange_.abort_body(); },
-                            .digest = [this] { return checksum_.digest; }};
+  return transfer::Incoming{
+      .body = this, .size = declared, .s3_etag = true, .etag = md5(), .digest = [this] {
+        return checksum_.digest;
+      }};
 }
 
 Task<std::size_t> Payload::read(MutableByteSpan into) {
