@@ -127,8 +127,15 @@ class Error {
   [[nodiscard]] bool operator==(const Error& other) const;
 
  private:
+  friend class ExpectedError;
   struct Detail;
-  std::unique_ptr<Detail> detail_;
+  /// Deletes a detail, unless all errors of an ExpectedError share it.
+  struct Release {
+    void operator()(Detail* detail) const;
+  };
+  [[nodiscard]] Detail& own_detail();
+
+  std::unique_ptr<Detail, Release> detail_;
   Code code_;
   Reason reason_ = Reason::none;
   Retry retry_;

@@ -2,10 +2,12 @@
 
 #include <fmt/format.h>
 
+#include <tuple>
 #include <utility>
 
 #include "base/enum_names.h"
 #include "base/reason.h"
+#include "base/result.h"
 
 namespace godwit {
 namespace {
@@ -34,16 +36,40 @@ struct Error::Detail {
   std::string service_code;
   std::string setting;
 
-  bool operator==(const Detail&) const = default;
+  bool is_shared = false;  ///< lives until the process ends, and never changes
+
+  bool operator==(const Detail& other) const {
+    const auto fields = [](const Detail& each) {
+      return std::tie(each.message, each.hint, each.where, each.retry_after, each.service_code,
+                      each.setting);
+    };
+    return fields(*this) == fields(other);
+  }
 };
 
+ExpectedError::ExpectedError(Code code, std::string message) : error_(code, std::move(message)) {
+  error_.detail_->is_shared = true;
+}
+
+void Error::Release::operator()(Detail* detail) const {
+  if (!detail->is_shared) delete detail;
+}
+
+Error::Detail& Error::own_detail() {
+  if (detail_->is_shared) {
+    detail_.reset(new Detail(*detail_));
+    detail_->is_shared = false;
+  }
+  return *detail_;
+}
+
 Error::Error(Code code, std::string message)
-    : detail_(std::make_unique<Detail>()), code_(code), retry_(default_retry(code)) {
+    : detail_(new Detail), code_(code), retry_(default_retry(code)) {
   detail_->message = std::move(message);
 }
 
 Error::Error(const Error& other)
-    : detail_(std::make_unique<Detail>(*other.detail_)),
+    : detail_(other.detail_->is_shared ? other.detail_.get() : new Detail(*other.detail_)),
       code_(other.code_),
       reason_(other.reason_),
       retry_(other.retry_),
@@ -81,22 +107,22 @@ Error&& Error::with(Outcome outcome) && {
 }
 
 Error&& Error::with_hint(std::string hint) && {
-  detail_->hint = std::move(hint);
+  own_detail().hint = std::move(hint);
   return std::move(*this);
 }
 
 Error&& Error::with_retry_after(std::chrono::milliseconds pause) && {
-  detail_->retry_after = pause;
+  own_detail().retry_after = pause;
   return std::move(*this);
 }
 
 Error&& Error::with_service_code(std::string code) && {
-  detail_->service_code = std::move(code);
+  own_detail().service_code = std::move(code);
   return std::move(*this);
 }
 
 Error&& Error::with_setting(std::string setting) && {
-  detail_->setting = std::move(setting);
+  own_detail().setting = std::move(setting);
   return std::move(*this);
 }
 
@@ -105,7 +131,7 @@ Error&& Error::caused_by(const Error& cause) && {
 }
 
 Error&& Error::at(Where where) && {
-  Where& mine = detail_->where;
+  Where& mine = own_detail().where;
   fill_if_empty(mine.region, std::move(where.region));
   fill_if_empty(mine.store, std::move(where.store));
   fill_if_empty(mine.operation, std::move(where.operation));
@@ -114,7 +140,7 @@ Error&& Error::at(Where where) && {
 }
 
 Error&& Error::with_context(std::string_view context) && {
-  detail_->message = fmt::format("{}: {}", context, detail_->message);
+  own_detail().message = fmt::format("{}: {}", context, detail_->message);
   return std::move(*this);
 }
 

@@ -9,6 +9,17 @@
 
 namespace godwit {
 
+/// An error that ordinary work produces often, such as an absent object or an ended wait. Its
+/// copies allocate nothing until they change. Create it once with `new`, and never delete it.
+class ExpectedError {
+ public:
+  ExpectedError(Code code, std::string message);
+  [[nodiscard]] std::unexpected<Error> fail() const { return std::unexpected(error_); }
+
+ private:
+  Error error_;
+};
+
 /// Builds an error result: `return fail(Code::invalid_argument, "part size is 0");`
 /// Marked cold so that the compiler moves error paths out of the hot code.
 template <class... Args>

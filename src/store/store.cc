@@ -55,7 +55,11 @@ Where location_of(const Store& store, std::string operation, std::string key) {
           .key = std::move(key)};
 }
 
-std::unexpected<Error> no_such_object() { return fail(Code::not_found, "there is no such object"); }
+std::unexpected<Error> no_such_object() {
+  static const ExpectedError& absent =
+      *new ExpectedError(Code::not_found, "there is no such object");
+  return absent.fail();
+}
 
 Result<ByteRange> resolve_range(const GetOptions& options, Bytes size) {
   if (!options.range) return ByteRange{0, size};

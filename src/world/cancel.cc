@@ -4,55 +4,60 @@
 
 namespace godwit {
 
-struct CancelRegistration::Node {
-  std::move_only_function<void()> listener;
-  std::weak_ptr<CancelToken::State> state;
-  Node* previous = nullptr;
-  Node* next = nullptr;
-};
+std::unexpected<Error> cancellation() {
+  static const ExpectedError& cancelled = *new ExpectedError(Code::cancelled, "cancelled");
+  return cancelled.fail();
+}
 
 struct CancelToken::State {
   bool cancelled = false;
-  CancelRegistration::Node* first = nullptr;
-  CancelRegistration::Node* last = nullptr;
+  CancelRegistration* first = nullptr;
+  CancelRegistration* last = nullptr;
 
-  void append(CancelRegistration::Node* node) {
-    node->previous = last;
-    (last != nullptr ? last->next : first) = node;
-    last = node;
+  /// Makes the neighbours of `node` point to it.
+  void link(CancelRegistration& node) {
+    (node.previous_ != nullptr ? node.previous_->next_ : first) = &node;
+    (node.next_ != nullptr ? node.next_->previous_ : last) = &node;
   }
 
-  void unlink(CancelRegistration::Node* node) {
-    (node->previous != nullptr ? node->previous->next : first) = node->next;
-    (node->next != nullptr ? node->next->previous : last) = node->previous;
-    node->previous = node->next = nullptr;
-    node->state.reset();
+  void unlink(CancelRegistration& node) {
+    (node.previous_ != nullptr ? node.previous_->next_ : first) = node.next_;
+    (node.next_ != nullptr ? node.next_->previous_ : last) = node.previous_;
+    node.previous_ = node.next_ = nullptr;
+    node.state_.reset();
   }
 
   // A listener may unregister other listeners, so take the head of the list again after each call.
   void cancel() {
     if (std::exchange(cancelled, true)) return;
     while (first != nullptr) {
-      CancelRegistration::Node* node = first;
-      unlink(node);
-      auto listener = std::move(node->listener);
+      auto listener = std::move(first->listener_);
+      unlink(*first);
       listener();
     }
   }
 };
 
 CancelRegistration::CancelRegistration() = default;
-CancelRegistration::CancelRegistration(CancelRegistration&&) noexcept = default;
+CancelRegistration::CancelRegistration(CancelRegistration&& other) noexcept {
+  *this = std::move(other);
+}
 
 CancelRegistration& CancelRegistration::operator=(CancelRegistration&& other) noexcept {
-  CancelRegistration previous(std::move(*this));
-  node_ = std::move(other.node_);
+  if (this == &other) return *this;
+  unregister();
+  listener_ = std::exchange(other.listener_, nullptr);
+  state_ = std::move(other.state_);
+  previous_ = std::exchange(other.previous_, nullptr);
+  next_ = std::exchange(other.next_, nullptr);
+  if (const auto state = state_.lock()) state->link(*this);
   return *this;
 }
 
-CancelRegistration::~CancelRegistration() {
-  if (!node_) return;
-  if (const auto state = node_->state.lock()) state->unlink(node_.get());
+CancelRegistration::~CancelRegistration() { unregister(); }
+
+void CancelRegistration::unregister() {
+  if (const auto state = state_.lock()) state->unlink(*this);
 }
 
 bool CancelToken::cancelled() const { return state_ && state_->cancelled; }
@@ -64,10 +69,10 @@ CancelRegistration CancelToken::on_cancel(std::move_only_function<void()> listen
     listener();
     return registration;
   }
-  registration.node_ = std::make_unique<CancelRegistration::Node>();
-  registration.node_->listener = std::move(listener);
-  registration.node_->state = state_;
-  state_->append(registration.node_.get());
+  registration.listener_ = std::move(listener);
+  registration.state_ = state_;
+  registration.previous_ = state_->last;
+  state_->link(registration);
   return registration;
 }
 

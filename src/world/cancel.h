@@ -3,23 +3,14 @@
 #include <functional>
 #include <memory>
 
+#include "base/result.h"
+
 namespace godwit {
 
-class CancelToken;
+class CancelRegistration;
 
-/// Keeps a cancellation listener registered. Destruction unregisters the listener.
-class CancelRegistration {
- public:
-  CancelRegistration();
-  CancelRegistration(CancelRegistration&&) noexcept;
-  CancelRegistration& operator=(CancelRegistration&&) noexcept;
-  ~CancelRegistration();
-
- private:
-  friend class CancelToken;
-  struct Node;
-  std::unique_ptr<Node> node_;
-};
+/// Returns the error of a cancelled operation. Allocates nothing, because every wake-up has one.
+[[nodiscard]] std::unexpected<Error> cancellation();
 
 /// Signals that an operation has been cancelled. A default-constructed token is never cancelled.
 ///
@@ -37,6 +28,25 @@ class CancelToken {
   friend class CancelRegistration;
   struct State;
   std::shared_ptr<State> state_;
+};
+
+/// Keeps a cancellation listener registered. Destruction unregisters the listener.
+/// The registration is itself the node of the token's list, so it allocates nothing.
+class CancelRegistration {
+ public:
+  CancelRegistration();
+  CancelRegistration(CancelRegistration&& other) noexcept;
+  CancelRegistration& operator=(CancelRegistration&& other) noexcept;
+  ~CancelRegistration();
+
+ private:
+  friend class CancelToken;
+  void unregister();
+
+  std::move_only_function<void()> listener_;
+  std::weak_ptr<CancelToken::State> state_;  ///< empty unless this object is in a list
+  CancelRegistration* previous_ = nullptr;
+  CancelRegistration* next_ = nullptr;
 };
 
 /// Creates and cancels a `CancelToken`.

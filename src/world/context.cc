@@ -51,7 +51,7 @@ std::string_view Context::request_id() const {
 }
 
 Result<void> Context::check() const {
-  if (cancel_.cancelled()) return fail(Code::cancelled, "cancelled");
+  if (cancel_.cancelled()) return cancellation();
   if (deadline_ != kNoDeadline && world_->mono_now() >= deadline_) {
     return fail(Code::timed_out, "the deadline has passed");
   }

@@ -16,7 +16,7 @@ Task<KeyLocks::Held> KeyLocks::acquire(const Context& context, const std::string
   }
   if (!turn.token().cancelled()) {
     std::erase(keys_.at(key), &turn);
-    if (context.cancel().cancelled()) co_return fail(Code::cancelled, "cancelled");
+    if (context.cancel().cancelled()) co_return cancellation();
     co_return fail(Code::timed_out, "timed out waiting for an earlier write of the key");
   }
   Held held(*this, key);

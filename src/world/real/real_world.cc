@@ -118,10 +118,10 @@ Task<void> RealWorld::sleep_until(MonoTime deadline, CancelToken cancel) {
   asio::steady_timer timer(impl_->io,
                            std::chrono::steady_clock::time_point(deadline.time_since_epoch()));
   const CancelRegistration registration = cancel.on_cancel([&timer] { timer.cancel(); });
-  if (cancel.cancelled()) co_return fail(Code::cancelled, "cancelled");
+  if (cancel.cancelled()) co_return cancellation();
   boost::system::error_code error;
   co_await timer.async_wait(asio::redirect_error(asio::use_awaitable, error));
-  if (error) co_return fail(Code::cancelled, "cancelled");
+  if (error) co_return cancellation();
   co_return Result<void>();
 }
 

@@ -91,7 +91,7 @@ void SimWorld::fill_secure_random(std::span<std::byte> into) {
 asio::any_io_executor SimWorld::executor() { return impl_->io.get_executor(); }
 
 Task<void> SimWorld::sleep_until(MonoTime deadline, CancelToken cancel) {
-  if (cancel.cancelled()) co_return fail(Code::cancelled, "cancelled");
+  if (cancel.cancelled()) co_return cancellation();
   Signal woken(executor());
   const auto timer_key = std::pair(deadline, impl_->arrived++);
   impl_->due.emplace(timer_key, [&woken] { woken.notify_all(); });
@@ -102,7 +102,7 @@ Task<void> SimWorld::sleep_until(MonoTime deadline, CancelToken cancel) {
     woken.notify_all();
   });
   co_await woken.wait();
-  if (cancelled) co_return fail(Code::cancelled, "cancelled");
+  if (cancelled) co_return cancellation();
   co_return Result<void>();
 }
 
