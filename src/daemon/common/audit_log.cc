@@ -49,16 +49,31 @@ std::optional<WallTime> parse_micros(std::string_view text) {
 
 /// The subject comes first, so that a search rejects most lines by their first bytes.
 std::string audit_line(const AuditRecord& record) {
-  Json json = Json::object();
-  if (record.dropped > 0) json["dropped"] = record.dropped;
-  if (!record.key.empty()) json["key"] = record.key;
-  if (record.prefix) json["prefix"] = *record.prefix;
-  json["time_us"] = micros_of(record.time);
-  json["time"] = timestamp(record.time);
+  constexpr std::size_t kUsualSize = 320;
+  std::string line;
+  line.reserve(kUsualSize);
+  const auto add_name = [&line](std::string_view name) -> std::string& {
+    return line.append(line.empty() ? "{\"" : ",\"").append(name).append("\":");
+  };
+  // Every write has a line, and most texts need no escaping.
+  const auto add_text = [&](std::string_view name, const std::string& text) {
+    const auto is_plain = [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; };
+    if (std::ranges::all_of(text, is_plain)) {
+      add_name(name).append("\"").append(text).append("\"");
+    } else {
+      add_name(name) += dump(Json(text));
+    }
+  };
+  if (record.dropped > 0) add_name("dropped") += std::to_string(record.dropped);
+  if (!record.key.empty()) add_text("key", record.key);
+  if (record.prefix) add_text("prefix", *record.prefix);
+  add_name("time_us") += std::to_string(micros_of(record.time));
+  add_text("time", timestamp(record.time));
   for (const auto& [name, member] : kAuditTexts) {
-    if (!(record.*member).empty()) json[name] = record.*member;
+    if (!(record.*member).empty()) add_text(name, record.*member);
   }
-  return dump(json) + "\n";
+  line += "}\n";
+  return line;
 }
 
 std::optional<AuditRecord> parse_audit_line(std::string_view line) {
