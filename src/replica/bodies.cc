@@ -175,7 +175,8 @@ Task<void> Bodies::visit_spares(const Context& context, const std::string& first
       std::max(first.substr(0, kSpareStemSize), spare_stem({first_known_run_, 0}, 0));
   const auto listing = store_.list({.prefix = std::string(kSpareKeys),
                                     .start_after = before,
-                                    .end_before = spare_stem(run_, 0)});
+                                    .end_before = spare_stem(run_, 0),
+                                    .has_plain_names = true});
 
   while (true) {
     GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(context));

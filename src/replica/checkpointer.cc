@@ -6,7 +6,7 @@ namespace godwit::log {
 namespace {
 
 /// Opening a store takes a request per segment, unless the segments share files.
-constexpr std::size_t kSegmentsInObjects = 64;
+constexpr std::size_t kSegmentsInObjects = 128;
 constexpr std::size_t kSegmentsInFiles = 16'384;
 constexpr Bytes kMaxGrowth = 16 * kMiB;
 constexpr Duration kRenewalInterval = std::chrono::hours(24);

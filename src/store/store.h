@@ -109,6 +109,10 @@ struct ListOptions {
   /// Without this function, such a listing fails at its end, so that the objects never look
   /// deleted.
   std::function<void(const std::string& key, std::string_view why)> unreadable;
+  /// After `prefix`, every wanted key has at most `kMaxPlainName` letters, digits, hyphens and
+  /// single slashes. A store then need not look for escaped names.
+  bool has_plain_names = false;
+  static constexpr std::size_t kMaxPlainName = 128;
 };
 
 /// Iterates over keys in bytewise order.

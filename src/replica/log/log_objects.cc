@@ -35,7 +35,8 @@ Task<std::vector<ListedObject>> LogObjects::list(const Context& context, std::st
   const std::string before =
       first.number == 0 ? name.substr(0, name.size() - 1) : name_of({first.run, first.number - 1});
   const std::string prefix(folder);
-  const auto listing = store_.list({.prefix = prefix, .start_after = prefix + before});
+  const auto listing =
+      store_.list({.prefix = prefix, .start_after = prefix + before, .has_plain_names = true});
   std::vector<ListedObject> found;
   while (true) {
     GODWIT_CO_TRY(std::vector<ListEntry> page, co_await listing->next(context));

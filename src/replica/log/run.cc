@@ -17,6 +17,7 @@ constexpr Duration kLinger = std::chrono::milliseconds(5);
 /// Lets most bodies arrive before their entry is sent, which saves a segment with a note.
 constexpr Duration kLazyLinger = std::chrono::milliseconds(250);
 constexpr Duration kLazyInterval = std::chrono::seconds(1);
+constexpr Duration kFullCheckInterval = std::chrono::minutes(5);
 constexpr Bytes kFieldOverhead = 16;
 
 Bytes size_of(std::span<const InlineBody> bodies) {
@@ -334,12 +335,23 @@ Task<void> Run::look_for_newer_run(const Context& context) {
   co_return error_ ? fail(*error_) : Result<void>();
 }
 
-Task<bool> Run::is_intact(const Context& context) {
+// Any segment after the checkpoint reveals an emptied store, and the one from the previous check
+// reveals a restore. A service bills each request, so a routine check skips what these imply.
+Task<bool> Run::is_intact(const Context& context, Check check) {
   GODWIT_CO_CHECK(co_await check_tenure(context));
+  const MonoTime now = context.world().mono_now();
   const Place checkpoint = checkpoint_;
   const std::array extents{last_seen_, last_written_};
-  GODWIT_CO_TRY(bool exists, co_await objects_.exists(context, manifest_key(checkpoint)));
-  for (const Extent& extent : std::span(extents).last(extents[0] == extents[1] ? 1 : 2)) {
+  const bool is_brief = check == Check::routine && !objects_.has_files() &&
+                        extents[0].holder > checkpoint && now < next_full_check_;
+  const bool is_writing = now - last_sent_at_ < kInstallCheckLifetime;
+  bool exists = true;
+  if (!is_brief) {
+    GODWIT_CO_TRY(exists, co_await objects_.exists(context, manifest_key(checkpoint)));
+    next_full_check_ = exists ? now + kFullCheckInterval : now;
+  }
+  const bool needs_last = extents[0] != extents[1] && !(is_brief && is_writing);
+  for (const Extent& extent : std::span(extents).first(needs_last ? 2 : 1)) {
     if (!exists || extent.size == 0 || extent.holder <= checkpoint) continue;
     const std::string key = segment_key(extent.holder);
     GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, objects_.store(), key));

@@ -99,9 +99,11 @@ class Run {
   /// before each request that destroys an object. Errors: as for `wait`.
   [[nodiscard]] Task<void> check_tenure(const Context& context);
 
+  /// At a hosted store, a routine check looks for the checkpoint only every five minutes.
+  enum class Check : std::uint8_t { full, routine };
   /// Returns false if the store has been emptied or restored since the last call, so that its log
   /// needs a full checkpoint. Errors: as for `check_tenure`.
-  [[nodiscard]] Task<bool> is_intact(const Context& context);
+  [[nodiscard]] Task<bool> is_intact(const Context& context, Check check = Check::full);
 
   /// Appends a last segment, and waits for all appends, for up to ten seconds. `late_until` is the
   /// time until which an earlier request can still change an object. Must end before the run is
@@ -164,6 +166,7 @@ class Run {
   std::optional<Error> error_;
   bool is_lazy_ = false;
   MonoTime last_sent_at_{};
+  MonoTime next_full_check_{};
   std::function<void()> observer_ = [] {};
   ConditionVariable progress_;
   CancelSource closing_;  ///< ends the repetitions

@@ -115,6 +115,9 @@ class EscapingStore final : public ForwardingStore {
 
   std::unique_ptr<Listing> list(const ListOptions& options) override {
     if (options.depth == Depth::directories) return backend_.list(options);
+    if (options.has_plain_names &&
+        is_ordinary(options.prefix + std::string(ListOptions::kMaxPlainName, 'a')))
+      return backend_.list(options);
     return list_merged(backend_, mapper_, options);
   }
 
