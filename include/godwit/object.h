@@ -51,6 +51,8 @@ struct ListEntry {
   /// Reported only by stores where users can set `modified`; otherwise 0.
   WallTime changed{};
   std::string label = {};  ///< see ObjectInfo::label
+  /// The storage class that a group's S3 clients see. Empty for STANDARD.
+  std::string storage_class = {};
 
   bool operator==(const ListEntry&) const = default;
 };

@@ -32,6 +32,8 @@ struct BucketSetting {
                                      const std::string& bucket) = nullptr;
   bool grants_access = false;        ///< if true, the field FIELD_mac holds the text's `grant_mac`
   bool needs_single_writer = false;  ///< only for a group with a primary or with one node
+  /// Returns true if only a group with a primary can execute a normalized document.
+  bool (*needs_primary)(std::string_view document) = nullptr;
 };
 
 /// Fails with NotImplemented without a cluster secret.

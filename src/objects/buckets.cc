@@ -434,6 +434,12 @@ S3Task<void> Buckets::set(const std::string& name, const RequestId& request_id,
     if (setting.grants_access) GODWIT_CO_CHECK(check_can_grant(config_.cluster_secret));
     GODWIT_CO_TRY(text, setting.normalize(*document, name));
   }
+  if (document && setting.needs_primary != nullptr && setting.needs_primary(text)) {
+    GODWIT_CO_TRY(const Bucket bucket, co_await find(name, request_id));
+    if (!bucket.has_primary)
+      co_return refuse(kNotImplemented,
+                       fmt::format("these {} rules need a group with a primary", setting.field));
+  }
   S3Result<void> permitted;
   const Edit replace = [&](Fields& fields) {
     // This node's copy of the record may lack a limit that was just set in another region.

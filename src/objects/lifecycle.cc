@@ -1,16 +1,19 @@
 #include "objects/lifecycle.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
 #include <limits>
 #include <set>
+#include <span>
 #include <utility>
 
 #include "base/checksum.h"
 #include "base/timestamp.h"
 #include "store/s3/s3_xml.h"
+#include "store/tiers.h"
 
 namespace godwit::objects {
 namespace {
@@ -102,11 +105,41 @@ S3Result<void> read_noncurrent_expiration(const XmlElement& action, LifecycleRul
   return {};
 }
 
+S3Result<LifecycleTransition> parse_transition(const XmlElement& action) {
+  LifecycleTransition transition{.storage_class = action.text_of("StorageClass")};
+  if (action.name == "Transition") {
+    GODWIT_CHECK(action.expect("Days? Date? StorageClass"));
+    GODWIT_CHECK(read_bounded(action, "Days", 0, kMaxLifecycleDays, transition.days));
+    if (const XmlElement* const date = action.find("Date")) {
+      GODWIT_TRY(transition.date, parse_midnight(date->text));
+    }
+    if (transition.days.has_value() == transition.date.has_value())
+      return refuse(kMalformedXml, "<Transition> needs either <Days> or <Date>");
+  } else {
+    GODWIT_CHECK(action.expect("NoncurrentDays NewerNoncurrentVersions? StorageClass"));
+    std::optional<std::uint64_t> kept;
+    GODWIT_CHECK(read_bounded(action, "NoncurrentDays", 0, kMaxLifecycleDays, transition.days));
+    GODWIT_CHECK(read_bounded(action, "NewerNoncurrentVersions", 1, kMaxKeptNoncurrent, kept));
+    transition.kind = LifecycleSubject::Kind::noncurrent;
+    transition.kept_noncurrent = kept.value_or(0);
+  }
+  const auto allowed = std::span(kStorageClasses).subspan(coldness_of("STANDARD_IA"));
+  if (std::ranges::contains(allowed, transition.storage_class)) return transition;
+  return refuse(kInvalidArgument,
+                fmt::format("the <StorageClass> of <{}> must be a class with instant reads: {}",
+                            action.name, fmt::join(allowed, ", ")));
+}
+
 S3Result<void> read_lifecycle_actions(const XmlElement& element, LifecycleRule& rule) {
+  for (const XmlElement& action : element.children) {
+    if (!action.name.ends_with("Transition")) continue;
+    GODWIT_TRY(rule.transitions.emplace_back(), parse_transition(action));
+  }
   const XmlElement* const current = element.find("Expiration");
   const XmlElement* const noncurrent = element.find("NoncurrentVersionExpiration");
   const XmlElement* const uploads = element.find("AbortIncompleteMultipartUpload");
-  if (current == nullptr && noncurrent == nullptr && uploads == nullptr) {
+  if (current == nullptr && noncurrent == nullptr && uploads == nullptr &&
+      rule.transitions.empty()) {
     return refuse(kInvalidArgument, "<Rule> needs an action, such as <Expiration>");
   }
   if (current != nullptr) GODWIT_CHECK(read_expiration(*current, rule));
@@ -117,14 +150,9 @@ S3Result<void> read_lifecycle_actions(const XmlElement& element, LifecycleRule& 
 }
 
 S3Result<LifecycleRule> parse_lifecycle_rule(const XmlElement& element) {
-  for (const std::string_view name : {"Transition", "NoncurrentVersionTransition"}) {
-    if (element.find(name) == nullptr) continue;
-    return refuse(
-        kInvalidArgument,
-        fmt::format("<{}> is not supported: a storage class is only a label in godwit", name));
-  }
   GODWIT_CHECK(
       element.expect("ID? Status Prefix? Filter{}? Expiration{}? "
+                     "Transition{}* NoncurrentVersionTransition{}* "
                      "NoncurrentVersionExpiration{}? AbortIncompleteMultipartUpload{}?"));
   LifecycleRule rule;
   rule.id = element.text_of("ID");
@@ -158,15 +186,19 @@ S3Result<Lifecycle> lifecycle_in(const XmlElement& document) {
   return lifecycle;
 }
 
+/// Returns the end of a period that begins at `since`.
+std::optional<WallTime> end_of_period(WallTime since, std::optional<std::uint64_t> days,
+                                      Duration day) {
+  const Duration period = day * static_cast<std::int64_t>(days.value_or(0));
+  if (!days || since > WallTime::max() - period - day) return std::nullopt;
+  const WallTime end = since + period;
+  return day == kLifecycleDay ? WallTime(std::chrono::ceil<std::chrono::days>(end)) : end;
+}
+
 /// Returns when `rule` expires a subject that passes its filter.
 std::optional<WallTime> due_time(const LifecycleRule& rule, const LifecycleSubject& subject,
                                  Duration day) {
-  const auto after = [&](std::optional<std::uint64_t> days) -> std::optional<WallTime> {
-    const Duration period = day * static_cast<std::int64_t>(days.value_or(0));
-    if (!days || subject.since > WallTime::max() - period - day) return std::nullopt;
-    const WallTime end = subject.since + period;
-    return day == kLifecycleDay ? WallTime(std::chrono::ceil<std::chrono::days>(end)) : end;
-  };
+  const auto after = [&](auto days) { return end_of_period(subject.since, days, day); };
   using enum LifecycleSubject::Kind;
   if (subject.kind == upload) return after(rule.upload_days);
   if (subject.kind == noncurrent) {
@@ -208,10 +240,28 @@ std::optional<Lifecycle::Expiration> Lifecycle::expiration_of(const LifecycleSub
   return earliest;
 }
 
+std::string Lifecycle::class_due(const LifecycleSubject& subject, WallTime now,
+                                 Duration day) const {
+  std::string_view coldest = subject.storage_class;
+  for (const LifecycleRule& rule : rules) {
+    const bool has_size_filter = rule.filter.larger_than || rule.filter.smaller_than;
+    if (!rule.filter.matches(subject) || (subject.size < kMinColdSize && !has_size_filter))
+      continue;
+    for (const LifecycleTransition& next : rule.transitions) {
+      if (next.kind != subject.kind || subject.newer_noncurrent < next.kept_noncurrent) continue;
+      const auto due = next.date ? next.date : end_of_period(subject.since, next.days, day);
+      if (due && *due <= now && coldness_of(next.storage_class) > coldness_of(coldest))
+        coldest = next.storage_class;
+    }
+  }
+  return coldest == subject.storage_class ? "" : std::string(coldest);
+}
+
 std::vector<std::string> Lifecycle::prefixes() const {
   std::set<std::string> sorted;
   for (const LifecycleRule& rule : rules) {
-    if (rule.days || rule.date || rule.expires_lone_markers || rule.noncurrent_days) {
+    if (rule.days || rule.date || rule.expires_lone_markers || rule.noncurrent_days ||
+        !rule.transitions.empty()) {
       sorted.insert(rule.filter.prefix);
     }
   }
@@ -220,6 +270,11 @@ std::vector<std::string> Lifecycle::prefixes() const {
     if (disjoint.empty() || !prefix.starts_with(disjoint.back())) disjoint.push_back(prefix);
   }
   return disjoint;
+}
+
+bool has_transitions(std::string_view xml) {
+  const auto moves = [](const LifecycleRule& rule) { return !rule.transitions.empty(); };
+  return std::ranges::any_of(Lifecycle::parse(xml).value_or(Lifecycle()).rules, moves);
 }
 
 S3Result<std::string> normalize_lifecycle(std::string_view xml, const std::string& /*bucket*/) {

@@ -53,6 +53,27 @@ TEST(LifecycleRules, a_period_ends_at_midnight_and_size_limits_are_exclusive) {
   EXPECT_FALSE(rules.expiration_of({.size = 3}).has_value());
 }
 
+TEST(LifecycleRules, the_coldest_due_transition_wins_and_none_leads_back) {
+  const auto transition = [](const std::string& days, const std::string& name) {
+    return "<Transition><Days>" + days + "</Days><StorageClass>" + name +
+           "</StorageClass></Transition>";
+  };
+  const std::string both = transition("90", "GLACIER_IR") + transition("30", "STANDARD_IA");
+  const Lifecycle rules = Lifecycle::parse(lifecycle_with(both)).value();
+  const auto day = [](int number) { return WallTime(number * kLifecycleDay); };
+  EXPECT_EQ(rules.class_due({.size = kMiB}, day(29)), "");
+  EXPECT_EQ(rules.class_due({.size = kMiB}, day(30)), "STANDARD_IA");
+  EXPECT_EQ(rules.class_due({.size = kMiB}, day(90)), "GLACIER_IR");
+  EXPECT_EQ(rules.class_due({.size = kMiB, .storage_class = "GLACIER_IR"}, day(30)), "");
+  EXPECT_EQ(rules.class_due({.kind = LifecycleSubject::Kind::noncurrent, .size = kMiB}, day(90)),
+            "");
+
+  EXPECT_EQ(rules.class_due({.size = 2}, day(30)), "");
+  const std::string sizes = "<Filter><ObjectSizeGreaterThan>1</ObjectSizeGreaterThan></Filter>";
+  EXPECT_EQ(Lifecycle::parse(lifecycle_with(both, sizes))->class_due({.size = 2}, day(30)),
+            "STANDARD_IA");
+}
+
 class BucketWithRules : public test::PrimaryGroupTest {
  protected:
   static constexpr Duration kDay = 10s;

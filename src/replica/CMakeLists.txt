@@ -12,7 +12,7 @@ godwit_add_library(replica
           decide/attributes.cc decide/decide.cc decide/history.cc
           bodies.cc catalog.cc checkpointer.cc importer.cc inline_bodies.cc install_pass.cc
           installer.cc journal.cc learned_checksums.cc named_bodies.cc opening.cc
-          read_only_replica.cc replica.cc sequencer.cc stager.cc ${generated}.cc
+          read_only_replica.cc replica.cc sequencer.cc stager.cc tiering.cc ${generated}.cc
   DEPS base world kv store clock transfer replica_format
   LINK nlohmann_json::nlohmann_json PkgConfig::PROTOBUF PkgConfig::ZSTD
   TESTS decide/decisions_test.cc log/stored_log_test.cc replica_simulation_test.cc replica_test.cc

@@ -1,10 +1,11 @@
 // The work of the installer on one key. installer.cc schedules that work.
 #include <algorithm>
 
+#include "replica/block_patcher.h"
 #include "replica/decide/attributes.h"
 #include "replica/format/marker.h"
+#include "replica/install_errors.h"
 #include "replica/installer.h"
-#include "replica/resuming_body.h"
 #include "store/etag.h"
 #include "store/objects.h"
 #include "transfer/block_checksums.h"
@@ -29,54 +30,6 @@ Task<bool> is_intact(Body& body) {
   co_return read.has_value();
 }
 
-Error held_removal() {
-  return Error(Code::corrupted,
-               "another program has deleted the object, beyond max_deletes_per_hour")
-      .with_hint("restore the object, or drop the review item to delete the other copies");
-}
-
-Error lost_version() {
-  return Error(Code::corrupted, "no store has intact data for an older or a losing version")
-      .with_hint("the current object is intact; delete that version, or drop its review item");
-}
-
-Error disputed_damage() {
-  return Error(
-             Code::corrupted,
-             "another program's object has changed silently, and no checksum proves which is right")
-      .with_hint("`godwit jobs repair --level content` restores the first copy");
-}
-
-/// Reads a damaged body, and changes between the other stores and this one at each damaged block.
-struct BlockPatcher {
-  enum class Side : std::uint8_t { others, own };
-
-  /// `failed_at` is where the opposite side has met damage, if it has.
-  [[nodiscard]] Task<GetResult> open(Side side, ByteRange rest,
-                                     std::optional<Bytes> failed_at) const {
-    const auto change_sides = [this, side, failed_at](ByteRange next,
-                                                      Error damage) -> Task<GetResult> {
-      if (failed_at == next.offset) co_return fail(std::move(damage));
-      co_return co_await open(side == Side::own ? Side::others : Side::own, next, next.offset);
-    };
-    Result<GetResult> object = no_such_object();
-    if (side == Side::own) object = co_await bodies.open(context, content, body, rest);
-    if (side == Side::others) object = co_await others.open(context, content, rest);
-    // If no other store has the body, the own copy may still be readable by now.
-    if (!object && (is_unreadable(object.error()) || replica::is_not_found(object)))
-      co_return co_await change_sides(rest, object.error());
-    if (object)
-      object->body = std::make_unique<ResumingBody>(std::move(object->body), rest, change_sides);
-    co_return object;
-  }
-
-  const Context& context;
-  Bodies& bodies;
-  OtherStores& others;
-  const format::Body& content;
-  const Location& body;
-};
-
 }  // namespace
 
 /// The work on one key, until that key needs no request or has to wait.
@@ -89,10 +42,9 @@ class Installer::Pass {
       : installer_(installer), parts_(installer.parts_), context_(context), key_(key) {}
 
   Task<MonoTime> install(std::uint64_t change) {
-    const MonoTime now = context_.world().mono_now();
-    if (now < installer_.first_late_until_) installer_.doubt(key_);
+    if (begun_ < installer_.first_late_until_) installer_.doubt(key_);
     if (const auto refusal = installer_.refused_.find(key_);
-        refusal != installer_.refused_.end() && refusal->second.next_attempt <= now)
+        refusal != installer_.refused_.end() && refusal->second.next_attempt <= begun_)
       installer_.refused_.erase(refusal);
     GODWIT_CO_CHECK(co_await read_state());
     is_seen_ = true;
@@ -103,6 +55,8 @@ class Installer::Pass {
     // A missing body may have been at the name all along, as in a prefilled target.
     const bool misses_body = find_body(&Location::is_missing) != nullptr;
     is_seen_ = is_settled() && !misses_body && (is_installed(recorded) || !may_differ);
+    is_guess_ = !is_seen_ && !may_have_object(recorded);
+    is_seen_ |= is_guess_;
     while (true) {
       GODWIT_CO_CHECK(saved_);
       if (is_seen_ && !stranger_) GODWIT_CO_CHECK(co_await repair_damage());
@@ -138,6 +92,40 @@ class Installer::Pass {
       change = ExternalChange::written;
     if (!installer_.refused_.contains(key_)) installer_.revisit(key_);
     co_return change;
+  }
+
+  // A name changes only while a spare has the body, as in a repair. A spare is copied onto itself,
+  // because the next process would take a second spare whose delete may be on its way.
+  Task<void> change_class(const format::Row& row, const std::string& wanted) {
+    GODWIT_CO_CHECK(co_await read_state());
+    GODWIT_CO_TRY(auto known, co_await parts_.catalog.locate(context_, row.body().id()));
+    if (!known || known->is_pending() || !has_place(*known)) co_return Result<void>();
+    const bool is_current = known->role() == Location::CURRENT;
+    if (is_current && (current() == nullptr || current()->id() != known->id()))
+      co_return Result<void>();
+    Location& body = is_current ? *current() : state_.bodies.emplace_back(*std::move(known));
+    GODWIT_CO_TRY(ObjectInfo object, co_await parts_.bodies.head(context_, body));
+    // A copy would drop the ACL of another program's object, and could replace its next write.
+    const bool has_other_writers =
+        installer_.options_.has_other_writers || installer_.options_.submits_changes;
+    const bool is_due = std::exchange(object.metadata.storage_class, wanted) != wanted;
+    if (is_due && !is_current) {
+      const std::string& spare = body.spare_object();
+      const PutOptions options{.metadata = std::move(object.metadata)};
+      GODWIT_CO_CHECK(co_await parts_.run.check_tenure(context_));
+      const auto copied =
+          co_await parts_.bodies.copy_spare(context_, row.body(), body, spare, options);
+      // A late copy can outlast its version. A spare that the catalog names is never deleted.
+      if (!copied) installer_.discard(spare, installer_.record_failure(copied.error()));
+      GODWIT_CO_CHECK(copied);
+      context_.world().mark("a spare changes its class");
+    } else if (is_due && !has_other_writers && body_id_of(object) == body.id()) {
+      GODWIT_CO_CHECK(co_await preserve());
+      GODWIT_CO_CHECK(co_await replace(wanted));
+      context_.world().mark("a plain object changes its class");
+    }
+    body.set_storage_class(wanted);
+    co_return co_await save();
   }
 
  private:
@@ -202,6 +190,18 @@ class Installer::Pass {
   [[nodiscard]] bool has_vanished() { return !is_bucket_marker() && !current()->is_missing(); }
   [[nodiscard]] bool is_settled() const { return !installer_.doubts_.contains(key_); }
 
+  /// Returns false if a conditional create should replace the HEAD, as in an empty target. A wrong
+  /// guess costs only the transfer of one small body.
+  [[nodiscard]] bool may_have_object(const NameFacts& recorded) {
+    constexpr std::uint64_t kEvidence = 4;
+    const Work& work = installer_.work_.at(key_);
+    return installer_.free_names_ < kEvidence || !parts_.store.capabilities().put_if_absent ||
+           parts_.store.capabilities().no_late_writes || !recorded.is_settled ||
+           recorded.is_refused || work.refused_since || state_.bodies.size() != 1 ||
+           current() == nullptr || !current()->is_missing() || has_place(*current()) ||
+           current()->size() > kMiB;
+  }
+
   [[nodiscard]] static Spare spare_of(const Location* body) {
     const bool has_spare = body != nullptr && body->spare_case() != Location::SPARE_NOT_SET;
     return has_spare ? Spare::settled : Spare::none;
@@ -237,6 +237,11 @@ class Installer::Pass {
   Task<void> execute_or_refuse(InstallStep step) {
     const Result<void> executed = co_await execute(step);
     installer_.work_.at(key_).awaits_review = !executed && step == InstallStep::review;
+    if (std::exchange(is_guess_, false) && !executed) {
+      is_seen_ = false;
+      fetched_.reset();
+      co_return Result<void>();
+    }
     if (executed || step == InstallStep::review) co_return executed;
     // A copy within the store can be the first reader to meet damage.
     const Location* const source = step == InstallStep::preserve ? occupant()
@@ -274,7 +279,7 @@ class Installer::Pass {
     const Duration pause =
         std::clamp<Duration>(world.wall_now() - since, kMinRefusalPause, kMaxRefusalPause);
     installer_.refused_.insert_or_assign(
-        key_, Refusal{executed.error(), since, world.mono_now() + pause});
+        key_, Refusal{executed.error(), since, world.mono_now() + pause, begun_});
     if (current() == nullptr || !current()->is_held())
       parts_.failures.report({"install an object", parts_.store.identity().url}, executed);
     co_return Result<void>();
@@ -399,6 +404,8 @@ class Installer::Pass {
     const bool is_in_doubt = doubt != installer_.doubts_.end();
     const MonoTime begun = context_.world().mono_now();
     GODWIT_CO_TRY(stranger_, co_await head_if_exists(context_, parts_.store, key_));
+    if (find_body(&Location::is_missing) != nullptr)
+      installer_.free_names_ = stranger_ ? 0 : installer_.free_names_ + 1;
     const std::string id = stranger_ ? body_id_of(*stranger_) : "";
     const Location* named = nullptr;
     if (stranger_) {
@@ -514,7 +521,8 @@ class Installer::Pass {
     auto opening = patcher ? patcher->open(BlockPatcher::Side::others, {0, body.size()}, {})
                            : open_elsewhere(*content);
     GODWIT_CO_TRY(const GetResult source, co_await std::move(opening));
-    const PutOptions options{.metadata = with_body_id(source.info.metadata, body.id())};
+    PutOptions options{.metadata = with_body_id(source.info.metadata, body.id())};
+    options.metadata.storage_class.clear();  // It is a class of the other store's service.
     co_return co_await write_spare(body, [&](const std::string& name) {
       return parts_.bodies.stream(context_, source, name, options);
     });
@@ -563,6 +571,7 @@ class Installer::Pass {
     release(body);
     body.set_spare_object(name);
     body.clear_is_held();
+    body.clear_storage_class();
     const Result<void> saved = co_await save();
     saved ? parts_.bodies.mark_recorded(name) : parts_.bodies.discard(name);
     co_return saved;
@@ -571,8 +580,10 @@ class Installer::Pass {
   Task<void> preserve() {
     Location& body = *occupant();
     // Only a link works on a full disk.
-    const Work& work = installer_.work_.at(key_);
-    const PutOptions options{.is_background = !work.is_awaited && work.failures == 0};
+    const auto work = installer_.work_.find(key_);
+    const PutOptions options{.is_background = work != installer_.work_.end() &&
+                                              !work->second.is_awaited &&
+                                              work->second.failures == 0};
     // A body that no store can repair must not keep its successor from the name.
     const bool verifies = !tried_.contains(body.id());
     co_return co_await write_spare(body, [&](const std::string& name) {
@@ -596,17 +607,18 @@ class Installer::Pass {
   }
 
   /// Writes the current body to the key's name, with the metadata of its row.
-  Task<PutResult> put_current(const Context& context) {
+  Task<PutResult> put_current(const Context& context, const std::string& storage_class) {
     const Capabilities& store = parts_.store.capabilities();
     const format::Row& row = *state_.row;
     Metadata metadata = metadata_of(row.attributes());
     const std::optional<GetResult> fetched = std::exchange(fetched_, {});
     if (!row.body().adopted_etag().empty() && fetched) {
-      metadata = fetched->info.metadata;
+      metadata = with_class_of(row, fetched->info.metadata);
     } else if (!row.body().adopted_etag().empty()) {
       GODWIT_CO_TRY(ObjectInfo spare, co_await parts_.bodies.head(context, *current()));
-      metadata = std::move(spare.metadata);
+      metadata = with_class_of(row, std::move(spare.metadata));
     }
+    if (!storage_class.empty()) metadata.storage_class = storage_class;
     PutOptions options{.metadata = with_body_id(std::move(metadata), row.body().id())};
     const auto etag = ContentEtag::parse(row.attributes().etag());
     if (etag && etag->parts == 0 && current()->has_spare_segment())
@@ -619,7 +631,8 @@ class Installer::Pass {
       options.etag = replaced->store_etag();
     }
     options.s3_etag = fetched.has_value();
-    options.is_background = !installer_.work_.at(key_).is_awaited;
+    const auto work = installer_.work_.find(key_);
+    options.is_background = work != installer_.work_.end() && !work->second.is_awaited;
     if (fetched) co_return co_await parts_.bodies.stream(context, *fetched, key_, options);
     co_return co_await parts_.bodies.copy_spare(context, row.body(), *current(), key_, options);
   }
@@ -632,16 +645,18 @@ class Installer::Pass {
   }
 
   /// Makes the name hold the current body, or nothing.
-  Task<void> replace() {
-    const auto request = [this](const Context& context) {
-      return state_.row ? put_current(context) : remove_occupant(context);
+  Task<void> replace(std::string storage_class = {}) {
+    const auto request = [&](const Context& context) {
+      return state_.row ? put_current(context, storage_class) : remove_occupant(context);
     };
     GODWIT_CO_TRY(const PutResult replaced,
                   co_await installer_.change_name(context_, key_, request));
     for (Location& body : state_.bodies) {
       body.set_has_name(body.role() == Location::CURRENT);
       body.clear_is_edited();
-      if (body.has_name()) body.set_store_etag(replaced.etag);
+      if (!body.has_name()) continue;
+      body.set_store_etag(replaced.etag);
+      body.clear_storage_class();
     }
     co_return Result<void>();
   }
@@ -705,6 +720,10 @@ class Installer::Pass {
     };
     refusal->second.lacks_body =
         refusal->second.error.code() == Code::corrupted || find_body(is_lacking) != nullptr;
+    refusal->second.missing_bodies =
+        static_cast<std::uint64_t>(std::ranges::count_if(state_.bodies, [&](const Location& body) {
+          return body.is_missing() && is_lacking(body);
+        }));
     refusal->second.lacks_current = current() != nullptr && is_lacking(*current());
     refusal->second.is_held = refusal->second.lacks_current && current()->is_held();
     co_return refusal->second.next_attempt;
@@ -715,7 +734,9 @@ class Installer::Pass {
   const Context context_;
   const std::string& key_;
   KeyState state_;
+  const MonoTime begun_ = context_.world().mono_now();
   bool is_seen_ = false;
+  bool is_guess_ = false;               ///< The name is only assumed to be free.
   std::optional<ObjectInfo> stranger_;  ///< an occupant that is none of the key's bodies
   std::optional<GetResult> fetched_;    ///< the current body, from another store
   std::set<std::string> unavailable_;   ///< the IDs of the bodies that no other store has supplied
@@ -730,8 +751,33 @@ Task<MonoTime> Installer::run_pass(const Context& context, const std::string& ke
   co_return co_await Pass(*this, context, key).install(change);
 }
 
-Task<ExternalChange> Installer::run_inspection(const Context& context, const std::string& key) {
-  co_return co_await Pass(*this, context, key).inspect();
+Task<ExternalChange> Installer::inspect(const Context& context, const std::string& key) {
+  const bool is_staging = names_.held(key) && !work_.contains(key) && !inspected_.contains(key);
+  if (is_staging) co_return ExternalChange::none;
+  const auto inspected = inspected_.insert(key);
+  const auto turn = co_await take_turn(context, key);
+  ++inspections_;
+  Result<ExternalChange> change = turn ? Result<ExternalChange>() : fail(turn.error());
+  if (turn) change = co_await Pass(*this, context, key).inspect();
+  --inspections_;
+  inspected_.erase(inspected);
+  if (is_paused_) changed_.notify_all();
+  co_return change ? change : fail(blame_store(std::move(change).error()));
+}
+
+Task<void> Installer::change_class(const Context& context, const format::Row& row,
+                                   const std::string& storage_class) {
+  const std::string& key = row.key();
+  if (names_.held(key)) co_return Result<void>();
+  GODWIT_CO_TRY(const KeyLocks::Held turn, co_await take_turn(context, key));
+  if (work_.contains(key) || world_.mono_now() < first_late_until_) co_return Result<void>();
+  ++inspections_;
+  const Result<void> moved = co_await Pass(*this, context, key).change_class(row, storage_class);
+  --inspections_;
+  if (is_paused_) changed_.notify_all();
+  // An ordinary pass releases the spare, and repairs the effect of any failed request.
+  moved ? revisit(key, Start::at_once) : doubt(key);
+  co_return moved;
 }
 
 }  // namespace godwit::log

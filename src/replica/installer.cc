@@ -191,20 +191,6 @@ void Installer::doubt(const std::string& key, MonoTime late_until) {
   if (!work_.contains(key)) revisit(key);
 }
 
-Task<ExternalChange> Installer::inspect(const Context& context, const std::string& key) {
-  const bool is_staging = names_.held(key) && !work_.contains(key) && !inspected_.contains(key);
-  if (is_staging) co_return ExternalChange::none;
-  const auto inspected = inspected_.insert(key);
-  const auto turn = co_await take_turn(context, key);
-  ++inspections_;
-  Result<ExternalChange> change = turn ? Result<ExternalChange>() : fail(turn.error());
-  if (turn) change = co_await run_inspection(context, key);
-  --inspections_;
-  inspected_.erase(inspected);
-  if (is_paused_) changed_.notify_all();
-  co_return change ? change : fail(blame_store(std::move(change).error()));
-}
-
 std::shared_ptr<void> Installer::pin(const std::string& id) {
   ++pins_[id].holders;
   return {this, [id](Installer* installer) {

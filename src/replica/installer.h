@@ -115,6 +115,11 @@ class Installer {
   /// staged under that name.
   [[nodiscard]] Task<ExternalChange> inspect(const Context& context, const std::string& key);
 
+  /// Gives the object with the body of `row` a class of the store's service, and records that in
+  /// the body's location. Does nothing while the key has other work.
+  [[nodiscard]] Task<void> change_class(const Context& context, const format::Row& row,
+                                        const std::string& storage_class);
+
   /// Keeps the body `id` while the result exists, even if no row needs the body any more. Has no
   /// effect on a body that has been released already. The result must not outlive the installer.
   [[nodiscard]] std::shared_ptr<void> pin(const std::string& id);
@@ -161,9 +166,11 @@ class Installer {
     Error error;
     WallTime since;
     MonoTime next_attempt;
-    bool lacks_body = false;     ///< The store has no copy of one of the key's bodies.
-    bool lacks_current = false;  ///< The store has no copy of the current body.
-    bool is_held = false;        ///< Another program's delete awaits review.
+    MonoTime last_attempt;             ///< when the refused pass has begun
+    std::uint64_t missing_bodies = 0;  ///< of the key, which the store has never had
+    bool lacks_body = false;           ///< The store has no copy of one of the key's bodies.
+    bool lacks_current = false;        ///< The store has no copy of the current body.
+    bool is_held = false;              ///< Another program's delete awaits review.
   };
   [[nodiscard]] const std::map<std::string, Refusal>& refusals() const { return refused_; }
   /// Returns true if the last write of a plain object or a spare has found the store full.
@@ -224,7 +231,6 @@ class Installer {
   /// Installs the key's change number `change`. Returns the time of the next pass, or kNoDeadline.
   [[nodiscard]] Task<MonoTime> run_pass(const Context& context, const std::string& key,
                                         std::uint64_t change);
-  [[nodiscard]] Task<ExternalChange> run_inspection(const Context& context, const std::string& key);
   [[nodiscard]] asio::awaitable<void> install(Context context, std::string key);
 
   World& world_;
@@ -249,11 +255,13 @@ class Installer {
   ConditionVariable has_work_;
   std::uint64_t changes_ = 0;
   std::uint64_t installs_ = 0;
+  std::uint64_t free_names_ =
+      0;  ///< that the last examinations of missing bodies have found in a row
   std::uint64_t unsure_requests_ = 0;  ///< failed with an unknown outcome
   std::uint64_t flushed_ = 0;          ///< their number at the last Store::flush
   std::size_t active_ = 0;
   std::size_t waiting_ = 0;      ///< the active passes and inspections without their turn
-  std::size_t inspections_ = 0;  ///< that have their names
+  std::size_t inspections_ = 0;  ///< that have their names; includes the changes of class
   bool is_paused_ = false;
   bool has_stopped_ = false;
   bool is_store_full_ = false;

@@ -134,6 +134,8 @@ Task<Replica::Object> ReadOnlyReplica::open_named(const Context& context, const 
   GODWIT_CO_TRY(std::optional<format::Location> body, rows().locate(row.body().id()));
   if (!body) co_return no_such_object();
   body->clear_spare();
+  // A change of the storage class can change the object's ETag, and the log does not record that.
+  if (!row.body().block_checksums().empty()) body->clear_has_name();
   co_return co_await open_at(context, row, *body, get);
 }
 
@@ -148,7 +150,8 @@ Task<Replica::Object> ReadOnlyReplica::open_at(const Context& context, const for
   }
   Metadata stored = std::exchange(content.info, info_of(row)).metadata;
   stored.user.erase(kBodyMetadata);
-  if (!row.body().adopted_etag().empty()) content.info.metadata = std::move(stored);
+  if (!row.body().adopted_etag().empty())
+    content.info.metadata = with_class_of(row, std::move(stored));
   co_return Replica::Object{row, std::move(content)};
 }
 

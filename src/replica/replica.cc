@@ -234,6 +234,11 @@ Task<void> Replica::start(const Context& context, const OpenedLog& log, bool has
                              co_await objects_.keep_reserve(context, options_.reserve_size));
   loops_.spawn(installer_->run(background_));
   loops_.spawn(checkpointer_->run(background_));
+  if (store().capabilities().tiers.is_used()) {
+    tiering_.emplace(
+        Tiering::Parts{store(), catalog_, *installer_, *checkpointer_, resources_.failures});
+    loops_.spawn(tiering_->run(background_));
+  }
   co_return Result<void>();
 }
 
@@ -343,7 +348,7 @@ Task<void> Replica::check_store(const Context& context, Duration timeout) {
   }
   // A hung read must not hide that a write is overdue.
   const Context limited = context.with_timeout(run_->is_hung({}) ? patience : timeout);
-  GODWIT_CO_TRY(const bool is_intact, co_await run_->is_intact(limited));
+  GODWIT_CO_TRY(const bool is_intact, co_await run_->is_intact(limited, Run::Check::routine));
   has_lost_log_ |= !is_intact || checkpointer_->has_lost_objects();
   if (has_lost_log_) GODWIT_CO_CHECK(co_await rewrite_log(context));
   if (const Error* const fault = journal_->fault())
@@ -570,8 +575,10 @@ Task<Replica::Object> Replica::read(const Context& context, RowFinder find, Acce
     if (row->has_body() && body) content = co_await access(*row, *body);
     if (content) {
       Metadata stored = std::exchange(content->info, info_of(*row)).metadata;
-      erase_own_metadata(stored);
-      if (!row->body().adopted_etag().empty()) content->info.metadata = std::move(stored);
+      if (!row->body().adopted_etag().empty()) {
+        erase_own_metadata(stored);
+        content->info.metadata = with_class_of(*row, std::move(stored));
+      }
       co_return Object{*std::move(row), *std::move(content)};
     }
     // The service refuses this object to everybody, as if a client's key has encrypted the object.

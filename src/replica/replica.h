@@ -5,6 +5,7 @@
 #include "replica/checkpointer.h"
 #include "replica/importer.h"
 #include "replica/stager.h"
+#include "replica/tiering.h"
 
 // One store with its log, its catalog and its installer.
 //
@@ -172,6 +173,7 @@ class Replica {
   std::optional<Sequencer> sequencer_;
   std::optional<Importer> importer_;
   std::optional<Checkpointer> checkpointer_;
+  std::optional<Tiering> tiering_;
   std::size_t uploads_ = 0;  ///< running calls of `stage`
   MonoTime next_probe_{};
   bool has_lost_log_ = false;

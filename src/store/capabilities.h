@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/result.h"
+#include "store/tiers.h"
 
 namespace godwit {
 
@@ -42,6 +43,7 @@ struct Capabilities {
   /// that key's older versions.
   Bytes version_copy_limit = 0;
   std::size_t max_removes = 1;  ///< maximum keys per `remove` call
+  Tiers tiers = {};
 
   /// Null if the store can hold any set of valid keys. Otherwise keys are paths, so "a" and "a/b"
   /// cannot coexist, and this function fails with the reason for a key that can never be stored.

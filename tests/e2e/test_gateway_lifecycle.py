@@ -93,6 +93,29 @@ def test_rules_expire_objects_and_uploads(gateway, topology):
         ("ExpireObject", "k"), ("ExpireObject", "logs/a"), ("ExpireUpload", "logs/a")]
 
 
+def test_a_transition_follows_its_tag_and_keeps_the_metadata_of_an_adopted_object(gateway):
+    (gateway.home / "dir").mkdir(exist_ok=True)
+    (gateway.home / "dir/adopted").write_bytes(b"1" * 200_000)
+    s3 = gateway.start().s3
+    for key in ("k", "untagged"):
+        s3.put_object(Bucket="bucket", Key=key, Body=b"1" * 200_000, ContentType="text/plain")
+    for key in ("k", "adopted"):
+        s3.put_object_tagging(Bucket="bucket", Key=key, Tagging=tag_set(cold="yes"))
+    set_rules(s3, {"Filter": {"Tag": {"Key": "cold", "Value": "yes"}},
+                   "Transitions": [{"Days": 1, "StorageClass": "STANDARD_IA"}]})
+    eventually(lambda: [each["StorageClass"] for each in s3.list_objects_v2(Bucket="bucket")["Contents"]]
+               == ["STANDARD_IA", "STANDARD_IA", "STANDARD"])
+    assert gateway.head("adopted")["StorageClass"] == "STANDARD_IA"
+    assert gateway.head("k")["ContentType"] == "text/plain"
+    assert tags_of(s3) == {"cold": "yes"}
+
+
+def test_a_group_without_a_primary_refuses_transitions(gateway):
+    s3 = gateway.start(topology="multi_primary").s3
+    with raises_s3_error(501, "NotImplemented"):
+        set_rules(s3, {"Transitions": [{"Days": 1, "StorageClass": "STANDARD_IA"}]})
+
+
 def test_invalid_rules_keep_the_previous_rules(gateway):
     s3 = gateway.start().s3
     set_rules(s3, {"ID": "a b", "Expiration": {"Days": 3000}})

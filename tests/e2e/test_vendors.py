@@ -5,9 +5,10 @@ import json
 import pytest
 
 from support.fake_s3 import refuse
-from support.gateway import MIB, etag_of, noise
+from support.gateway import MIB, client_of, etag_of, noise
 from support.minio import Minio
 from support.vendors import KMS_ENVIRONMENT, PROFILES, Vendor, credentials_of
+from support.wait import eventually
 
 pytestmark = pytest.mark.tools
 
@@ -52,6 +53,39 @@ def test_a_profile_works_as_primary_and_as_target(gateway, backend, profile):
         gateway.daemon.wait_settled()
         stored = target.backend.list_objects_v2(Bucket=target.bucket, Delimiter="/")["Contents"]
         assert [entry["Key"] for entry in stored] == ["site.css"]
+
+
+def test_old_versions_move_to_the_cold_class_and_keep_their_bytes_and_metadata(gateway, backend):
+    cold = "REDUCED_REDUNDANCY"  # MinIO has no other class.
+    minio = client_of(backend.url, backend.ACCESS_KEY, backend.SECRET_KEY)
+    minio.create_bucket(Bucket="tiered")
+    gateway.stores = {"a": f"s3://tiered?endpoint={backend.url}&cold_class={cold}&cold_after=1s"}
+    gateway.configure("a", group="")
+    gateway.daemon.start(env=credentials_of(backend)).wait_settled()
+    gateway._new_client()
+    gateway.s3.put_bucket_versioning(Bucket="bucket", VersioningConfiguration={"Status": "Enabled"})
+    bodies = [noise(MIB, seed) for seed in (1, 2)]
+    versions = [gateway.put("key", body, Metadata={"a": "1"}, Tagging="t=1")["VersionId"] for body in bodies]
+
+    def large_objects():
+        listed = minio.list_objects_v2(Bucket="tiered")["Contents"]
+        return [each["StorageClass"] for each in listed
+                if each["Size"] == MIB and each["Key"] != ".godwit/reserve"]
+    eventually(lambda: large_objects() == [cold, cold])
+    for version, body in zip(versions, bodies):
+        read = gateway.s3.get_object(Bucket="bucket", Key="key", VersionId=version)
+        assert (read["Body"].read(), read["ETag"]) == (body, etag_of(body))
+    assert minio.head_object(Bucket="tiered", Key="key")["Metadata"]["a"] == "1"
+    assert minio.get_object_tagging(Bucket="tiered", Key="key")["TagSet"] == [
+        {"Key": "t", "Value": "1"}]
+
+
+@pytest.mark.parametrize("options, message", [("cold_class=GLACIER", "cannot be read"),
+                                              ("cold_after=30d", "needs 'cold_class'"),
+                                              ("cold_class=COLD&cold_after=soon", "cold_after")])
+def test_invalid_tiers_are_refused(godwit, backend, options, message):
+    refused = godwit("ls", f"{backend.store_url}&{options}", env=credentials_of(backend), expect=2)
+    assert message in refused.stderr
 
 
 @pytest.mark.parametrize("profile", FINDINGS)

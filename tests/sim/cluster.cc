@@ -13,6 +13,7 @@
 #include "store/escaping/overflow.h"
 #include "store/file/file_store.h"
 #include "store/layers/etag_fence.h"
+#include "store/layers/forwarding.h"
 #include "store/layers/shard_view.h"
 #include "store/memory/memory_store.h"
 #include "store/objects.h"
@@ -85,6 +86,18 @@ class PortServer final : public http::Server {
 
  private:
   http::Handler& port_;
+};
+
+class TieredStore final : public ForwardingStore {
+ public:
+  TieredStore(std::unique_ptr<Store> store, const Tiers& tiers)
+      : ForwardingStore(std::move(store)), capabilities_(inner().capabilities()) {
+    capabilities_.tiers = tiers;
+  }
+  const Capabilities& capabilities() const override { return capabilities_; }
+
+ private:
+  Capabilities capabilities_;
 };
 
 http::Handler handler_of(Cluster::GroupRunner& runner) {
@@ -399,6 +412,8 @@ std::unique_ptr<Store> Cluster::reach(const std::string& store, const std::strin
                 .region = (is_home ? home_stores_ : stores_).at(store).get(),
                 .world = &world_};
   auto reached = with_border(open_store(store, group, NodeWorld::User::process), std::move(border));
+  if (options_.tiers.is_used() && !folder_of(options_, store, group))
+    reached = std::make_unique<TieredStore>(std::move(reached), options_.tiers);
   if (options_.wrap) reached = options_.wrap(store, std::move(reached));
   if (options_.is_shared) reached = with_etag_fence(std::move(reached));
   const replica::MarkerNames names{group, store, options_.shard.count};

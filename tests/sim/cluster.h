@@ -68,6 +68,7 @@ class Cluster {
     std::optional<ConflictPolicy> conflict_resolution = {};
     Duration max_staleness{};
     Bytes read_cache_size = 0;
+    Tiers tiers = {};  ///< of each store that is no directory
     Duration keep_versions{};
     Duration scrub_interval{};
     Detection detection = {};

@@ -6,6 +6,7 @@
 #include "gateway/calls/call.h"
 #include "gateway/calls/other_shards.h"
 #include "gateway/calls/version_calls.h"
+#include "gateway/protocol/object_headers.h"
 #include "http/url.h"
 #include "objects/policy.h"
 
@@ -51,7 +52,7 @@ void add_entries(XmlWriter& xml, const Request& request, const ListPage& page) {
     if (entry.is_prefix) continue;
     xml.open("Contents").add("Key", encode_listed_name(request, entry.key));
     xml.add("LastModified", timestamp(entry.modified)).add("ETag", quoted(entry.etag));
-    xml.add("Size", entry.size).add("StorageClass", "STANDARD");
+    xml.add("Size", entry.size).add("StorageClass", storage_class_of(entry));
     if (has_owner) add_owner(xml);
     xml.close();
   }

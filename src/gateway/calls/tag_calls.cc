@@ -10,7 +10,7 @@
 namespace godwit::gateway {
 namespace {
 
-/// Has no effect without transitions, but Terraform waits until it reads back the value it sent.
+/// Concerns only the archive classes, but Terraform waits until it reads back the value it sent.
 constexpr const char* kTransitionSizeHeader = "x-amz-transition-default-minimum-object-size";
 constexpr const char* kDefaultTransitionSize = "all_storage_classes_128K";
 

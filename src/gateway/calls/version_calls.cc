@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "base/timestamp.h"
+#include "gateway/protocol/object_headers.h"
 #include "gateway/protocol/version_xml.h"
 
 namespace godwit::gateway {
@@ -101,7 +102,8 @@ void add_version_entry(XmlWriter& xml, const Request& request, const VersionEntr
   xml.add("Key", encode_listed_name(request, object.key)).add("VersionId", entry.version.id);
   xml.flag("IsLatest", entry.is_latest).add("LastModified", timestamp(object.modified));
   if (!entry.version.is_marker) {
-    xml.add("ETag", quoted(object.etag)).add("Size", object.size).add("StorageClass", "STANDARD");
+    xml.add("ETag", quoted(object.etag)).add("Size", object.size);
+    xml.add("StorageClass", storage_class_of(object));
   }
   add_owner(xml);
   xml.close();

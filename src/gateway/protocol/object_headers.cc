@@ -13,16 +13,12 @@
 #include "store/objects.h"
 #include "store/s3/s3_headers.h"
 #include "store/s3/s3_xml.h"
+#include "store/tiers.h"
 
 namespace godwit::gateway {
 namespace {
 
 constexpr Bytes kMaxMetadataSize = 2 * kKiB;
-constexpr const char* kClassMetadata = "godwit-class";
-/// The classes whose objects can be read without a restore. The first is the default.
-constexpr std::array kStorageClasses =
-    std::to_array<std::string_view>({"STANDARD", "REDUCED_REDUNDANCY", "STANDARD_IA", "ONEZONE_IA",
-                                     "INTELLIGENT_TIERING", "GLACIER_IR"});
 
 /// Removes "aws-chunked" from a Content-Encoding, because the body is stored decoded.
 std::string without_aws_chunked(std::string_view codings) {
@@ -86,6 +82,10 @@ S3Result<void> apply_storage_class(const Request& request, Metadata& metadata) {
 std::string_view storage_class_of(const Metadata& metadata) {
   const auto label = metadata.user.find(kClassMetadata);
   return label == metadata.user.end() ? kStorageClasses.front() : std::string_view(label->second);
+}
+
+std::string_view storage_class_of(const ListEntry& entry) {
+  return entry.storage_class.empty() ? kStorageClasses.front() : entry.storage_class;
 }
 
 void add_object_headers(const ObjectInfo& object, const Request& request, http::Headers& response) {

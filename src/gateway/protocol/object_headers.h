@@ -19,6 +19,7 @@ namespace godwit::gateway {
 [[nodiscard]] S3Result<void> apply_storage_class(const Request& request, Metadata& metadata);
 /// Returns the label that `apply_storage_class` has set.
 [[nodiscard]] std::string_view storage_class_of(const Metadata& metadata);
+[[nodiscard]] std::string_view storage_class_of(const ListEntry& entry);
 
 /// Adds the object's headers to a GET or HEAD response, applying `response-*` query overrides.
 void add_object_headers(const ObjectInfo& object, const Request& request, http::Headers& response);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "replica/format/bucket_record.h"
+#include "store/errors.h"
 
 namespace godwit::objects {
 namespace {
@@ -32,7 +33,7 @@ asio::awaitable<void> LifecyclePass::step() {
   if (stepped && !std::exchange(has_begun_, true)) {
     stepped = co_await abort_uploads();
   } else if (stepped) {
-    stepped = co_await expire_page();
+    stepped = co_await process_page();
     if (!stepped) is_done_ = true;
   }
   if (!stepped) result_ = std::move(stepped);
@@ -81,7 +82,7 @@ Task<void> LifecyclePass::abort_uploads() {
   co_return Result<void>();
 }
 
-Task<void> LifecyclePass::expire_page() {
+Task<void> LifecyclePass::process_page() {
   const PageQuery query{.prefix = prefixes_.back(),
                         .after = cursor_.last.object.key,
                         .max_entries = options_.page_size};
@@ -92,19 +93,19 @@ Task<void> LifecyclePass::expire_page() {
     end_key(candidates);
     prefixes_.pop_back();
   }
-  std::erase_if(candidates, [this](const Candidate& each) { return !due_rule(each.subject); });
-  const auto expire_one = [&](std::size_t i) { return try_expire(candidates[i]); };
-  co_return co_await window_.for_each(candidates.size(), expire_one);
+  std::erase_if(candidates, [this](const Candidate& each) { return due_action(each).is_none(); });
+  const auto apply_one = [&](std::size_t i) { return try_apply(candidates[i]); };
+  co_return co_await window_.for_each(candidates.size(), apply_one);
 }
 
-/// Expires `candidate`, and records a failure in `result_`. Fails only if the pass must end, or
-/// repeat the call.
-Task<void> LifecyclePass::try_expire(Candidate& candidate) {
-  Result<void> expired = co_await expire(candidate);
-  if (expired || window_.is_overload(expired.error())) co_return expired;
+/// Calls `apply`, and records a failure in `result_`. Fails only if the pass must end, or repeat
+/// the call.
+Task<void> LifecyclePass::try_apply(Candidate& candidate) {
+  Result<void> applied = co_await apply(candidate);
+  if (applied || window_.is_overload(applied.error())) co_return applied;
   // `status` reports the holes, and any number of them must not end the pass.
-  if (expired.error().reason() == Reason::hole) co_return Result<void>();
-  result_ = fail(std::move(expired).error().with_context(candidate.subject.key));
+  if (applied.error().reason() == Reason::hole) co_return Result<void>();
+  result_ = fail(std::move(applied).error().with_context(candidate.subject.key));
   co_return is_done_ || ++failures_ >= kMaxPassFailures ? result_ : Result<void>();
 }
 
@@ -113,6 +114,7 @@ void LifecyclePass::visit(const VersionEntry& entry, std::vector<Candidate>& can
   const bool has_successor = entry.object.key == cursor_.last.object.key;
   if (!has_successor) end_key(candidates);
   LifecycleSubject subject{.key = entry.object.key, .since = entry.object.modified};
+  subject.storage_class = entry.object.storage_class;
   if (!entry.version.is_marker) subject.size = entry.object.size;
   if (entry.is_latest && !entry.version.is_marker) {
     cursor_.current = entry.version.written;
@@ -142,11 +144,20 @@ bool LifecyclePass::is_locked(const Candidate& candidate) const {
   return !replica::check_removable(lock, {}, bucket_.context.world().wall_now());
 }
 
-/// Deletes a candidate, unless its key has changed since the listing or its tags do not match.
-Task<void> LifecyclePass::expire(Candidate& candidate) {
+LifecyclePass::Action LifecyclePass::due_action(const Candidate& candidate) const {
+  const LifecycleSubject& subject = candidate.subject;
+  std::optional<std::string> rule = due_rule(subject);
+  if (rule && (subject.kind == SubjectKind::current || !is_locked(candidate)))
+    return {std::move(rule)};
+  if (!subject.size) return {};
+  const WallTime now = bucket_.context.world().wall_now();
+  return {.storage_class = lifecycle_.class_due(subject, now, options_.day)};
+}
+
+/// Changes a candidate, unless its key has changed since the listing or its tags do not match.
+Task<void> LifecyclePass::apply(Candidate& candidate) {
   LifecycleSubject& subject = candidate.subject;
   const bool is_current = subject.kind == SubjectKind::current;
-  if (!is_current && is_locked(candidate)) co_return Result<void>();
   const Context context = bucket_.operation_context(subject.size.value_or(0));
   Object object{bucket_, bucket_.prefix + subject.key};
   Result<group::ReadResult> read = co_await object.head(context);
@@ -161,19 +172,33 @@ Task<void> LifecyclePass::expire(Candidate& candidate) {
     if (read && version_of(*read).written != candidate.current) co_return Result<void>();
     object.version_id = candidate.entry.exact_id;
   }
+  const Action with_any_tags = due_action(candidate);
   subject.tags.emplace();
-  if (subject.size && !due_rule(subject)) {  // only a rule with tags can still match
+  if (subject.size && due_action(candidate) != with_any_tags) {  // a rule with tags may apply
     if (!is_current) read = co_await object.head(context);
     if (replica::is_not_found(read)) co_return Result<void>();
     if (!read) co_return std::unexpected(read.error());
     GODWIT_CO_TRY(subject.tags, co_await tags_of(object, *read));
   }
-  const std::optional<std::string> rule = due_rule(subject);
-  if (!rule) co_return Result<void>();
+  co_return co_await execute(context, candidate, object, options);
+}
+
+Task<void> LifecyclePass::execute(const Context& context, const Candidate& candidate,
+                                  const Object& object, const WriteParams& options) {
+  const Action action = due_action(candidate);
+  if (action.is_none()) co_return Result<void>();
   GODWIT_CO_CHECK(co_await confirm_rules());
+  if (!action.expiring_rule) {
+    const replica::SetClass change{object.version_id, action.storage_class};
+    const Result<Receipt> moved = co_await bucket_.apply(context, object.key, change, options);
+    if (moved) context.world().mark("a lifecycle rule changes the class of a version");
+    const bool is_outdated =
+        replica::is_not_found(moved) || (!moved && is_unmet_condition(moved.error()));
+    co_return moved || is_outdated ? Result<void>() : fail(moved.error());
+  }
   const S3Result<Receipt> removed = co_await object.remove(context, options);
   if (removed) {
-    options_.observer(subject, candidate.entry.version.id, *rule);
+    options_.observer(candidate.subject, candidate.entry.version.id, *action.expiring_rule);
   } else if (removed.error().code != kPreconditionFailed && removed.error().code != kAccessDenied) {
     co_return fail(removed.error().to_error());
   }

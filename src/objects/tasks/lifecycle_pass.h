@@ -14,8 +14,8 @@ namespace godwit::objects {
 
 /// Applies a bucket's lifecycle rules once to all of its uploads and versions, a page at a time.
 ///
-/// A listing only nominates candidates. Before each delete, the pass reads the key, the tags and
-/// the rules again, and the delete is conditional on the key's current version. The primary
+/// A listing only nominates candidates. Before each change, the pass reads the key, the tags and
+/// the rules again, and the change is conditional on the key's current version. The primary
 /// enforces object locks, as for any client. Thread safety: event loop thread only.
 class LifecyclePass {
  public:
@@ -46,6 +46,14 @@ class LifecyclePass {
     VersionEntry entry;
     std::optional<HybridTime> current;  ///< the key's current version, according to the listing
   };
+  /// What the rules do to a version. An expiration has precedence.
+  struct Action {
+    std::optional<std::string> expiring_rule = {};
+    std::string storage_class = {};
+
+    [[nodiscard]] bool is_none() const { return !expiring_rule && storage_class.empty(); }
+    bool operator==(const Action&) const = default;
+  };
   /// The versions of one key that the listing has returned so far. A key can span pages.
   struct KeyCursor {
     VersionEntry last = {};
@@ -54,11 +62,14 @@ class LifecyclePass {
   };
 
   [[nodiscard]] Task<void> abort_uploads();
-  [[nodiscard]] Task<void> expire_page();
+  [[nodiscard]] Task<void> process_page();
   void visit(const VersionEntry& entry, std::vector<Candidate>& candidates);
   void end_key(std::vector<Candidate>& candidates);
-  [[nodiscard]] Task<void> try_expire(Candidate& candidate);
-  [[nodiscard]] Task<void> expire(Candidate& candidate);
+  [[nodiscard]] Task<void> try_apply(Candidate& candidate);
+  [[nodiscard]] Task<void> apply(Candidate& candidate);
+  [[nodiscard]] Task<void> execute(const Context& context, const Candidate& candidate,
+                                   const Object& object, const WriteParams& options);
+  [[nodiscard]] Action due_action(const Candidate& candidate) const;
   [[nodiscard]] bool is_locked(const Candidate& candidate) const;
   [[nodiscard]] Task<void> confirm_rules();
   [[nodiscard]] std::optional<std::string> due_rule(const LifecycleSubject& subject) const;

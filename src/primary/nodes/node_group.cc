@@ -22,6 +22,7 @@ WriteCall call_for(const std::string& key, const replica::Operation& operation,
   take(call.delete_version);
   take(call.set_lock);
   take(call.set_label);
+  take(call.set_class);
   take(call.create_bucket);
   take(call.delete_bucket);
   return call;

@@ -43,6 +43,7 @@ replica::Operation operation_of(const WriteCall& call, transfer::PrefetchedBody&
   if (call.delete_version) return *call.delete_version;
   if (call.set_lock) return *call.set_lock;
   if (call.set_label) return *call.set_label;
+  if (call.set_class) return *call.set_class;
   if (call.create_bucket) return *call.create_bucket;
   if (call.delete_bucket) return *call.delete_bucket;
   return replica::Delete();

@@ -104,6 +104,7 @@ struct WriteCall {
   std::optional<replica::CreateBucket> create_bucket = {};
   std::optional<replica::DeleteBucket> delete_bucket = {};
   std::optional<replica::SetLabel> set_label = {};
+  std::optional<replica::SetClass> set_class = {};
 };
 
 struct ReadCall {

@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "store/tiers.h"
 #include "transfer/attributes.h"
 
 namespace godwit::log {
@@ -71,6 +72,19 @@ std::string public_label(const format::Row& row) {
 
 std::string version_subkey(std::string_view id) { return replica::history_name("", id).substr(1); }
 
+std::string class_of(const format::Row& row) {
+  const auto& user = row.attributes().user_metadata();
+  const auto label = user.find(kClassMetadata);
+  return label == user.end() ? "" : label->second;
+}
+
+Metadata with_class_of(const format::Row& row, Metadata stored) {
+  stored.storage_class.clear();
+  if (std::string label = class_of(row); !label.empty())
+    stored.user[kClassMetadata] = std::move(label);
+  return stored;
+}
+
 Bytes size_of(const format::Row& row) {
   return row.has_body() ? row.body().size() : row.value().size();
 }
@@ -94,7 +108,8 @@ ListEntry list_entry_of(const format::Row& row) {
                   .size = size_of(row),
                   .etag = row.attributes().etag(),
                   .modified = modified_of(row),
-                  .label = public_label(row)};
+                  .label = public_label(row),
+                  .storage_class = class_of(row)};
   const auto& user = row.attributes().user_metadata();
   if (const auto envelope = user.find(transfer::kEnvelopeMetadata); envelope != user.end())
     entry.etag += transfer::kBeforeEnvelope + envelope->second;

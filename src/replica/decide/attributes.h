@@ -29,6 +29,10 @@ void set_lock(format::Attributes& attributes, const ObjectLock& lock);
 [[nodiscard]] inline Version version_of(const format::Row& row, const std::string& region) {
   return {kOnlyEpoch, {row.time()}, row.region().empty() ? region : row.region()};
 }
+/// Returns the label of the version's storage class, or "" for STANDARD.
+[[nodiscard]] std::string class_of(const format::Row& row);
+/// Replaces the class of one store's copy by the label of `row`, which is the same everywhere.
+[[nodiscard]] Metadata with_class_of(const format::Row& row, Metadata stored);
 [[nodiscard]] Bytes size_of(const format::Row& row);
 [[nodiscard]] WallTime modified_of(const format::Row& row);
 [[nodiscard]] ObjectInfo info_of(const format::Row& row);

@@ -194,6 +194,8 @@ Result<OptionalRow> change_versions(Draft& draft, const ClientWrite& write, KeyH
     return history.remove_version(*removal);
   if (const auto* const lock = std::get_if<replica::SetLock>(&operation))
     return history.change_lock(*lock);
+  if (const auto* const change = std::get_if<replica::SetClass>(&operation))
+    return history.set_class(*change);
   return history.set_label(std::get<replica::SetLabel>(operation));
 }
 

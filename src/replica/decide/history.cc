@@ -2,6 +2,7 @@
 
 #include "replica/decide/attributes.h"
 #include "replica/format/version_id.h"
+#include "store/tiers.h"
 
 namespace godwit::log {
 
@@ -150,6 +151,15 @@ Result<OptionalRow> KeyHistory::set_label(const replica::SetLabel& request) {
   OptionalRow version = current_;
   if (!version) return fail(Code::not_found, "the object to label does not exist");
   GODWIT_CHECK(apply_label(*version, request.label));
+  draft_.put(*version);
+  return version;
+}
+
+Result<OptionalRow> KeyHistory::set_class(const replica::SetClass& request) {
+  GODWIT_TRY(OptionalRow version, request.version.empty() ? current_ : find(request.version));
+  if (!version || version->attributes().is_delete_marker())
+    return fail(Code::not_found, "the version to move does not exist");
+  (*version->mutable_attributes()->mutable_user_metadata())[kClassMetadata] = request.storage_class;
   draft_.put(*version);
   return version;
 }

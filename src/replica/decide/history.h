@@ -43,11 +43,11 @@ class KeyHistory {
   /// Deletes the key, which in a versioned bucket adds a delete marker. A replay passes the time
   /// of the original delete.
   [[nodiscard]] Result<OptionalRow> remove(std::uint64_t original_time = 0);
-  /// Errors of both calls: those of the operation.
+  /// Errors of these four calls: those of the operation.
   [[nodiscard]] Result<OptionalRow> remove_version(const replica::DeleteVersion& request);
   [[nodiscard]] Result<OptionalRow> change_lock(const replica::SetLock& request);
-  /// Errors: those of the operation.
   [[nodiscard]] Result<OptionalRow> set_label(const replica::SetLabel& request);
+  [[nodiscard]] Result<OptionalRow> set_class(const replica::SetClass& request);
   /// Adds `version`, which has attributes and a body unless it is a delete marker, as an older
   /// version. Errors: those of WriteParams::imported.
   [[nodiscard]] Result<OptionalRow> import_older(format::Row version,

@@ -49,6 +49,13 @@ struct SetLabel {
   std::string label;  ///< the text of a Label with a `service_id`
 };
 
+/// Gives a version another label for its storage class (store/tiers.h).
+/// Errors: not_found if there is no such version.
+struct SetClass {
+  std::string version;  ///< empty: the current version
+  std::string storage_class;
+};
+
 /// Creates the bucket whose folder is the key, such as "photos/". Needs a group with a primary.
 /// Errors: precondition_failed if the bucket exists.
 struct CreateBucket {
@@ -65,8 +72,8 @@ struct DeleteBucket {
   bool must_lack_settings = false;
 };
 
-using Operation =
-    std::variant<Put, Delete, DeleteVersion, SetLock, SetLabel, CreateBucket, DeleteBucket>;
+using Operation = std::variant<Put, Delete, DeleteVersion, SetLock, SetLabel, SetClass,
+                               CreateBucket, DeleteBucket>;
 
 /// Returns true if `operation` is one of `Kinds`.
 template <class... Kinds>

@@ -145,71 +145,108 @@ Result<void> read_service(const OptionReader& options, Config& config) {
   return {};
 }
 
+Result<Tiers> read_tiers(const OptionReader& options) {
+  GODWIT_TRY(const std::string has_classes, options.choice("s3_classes"));
+  Tiers tiers{has_classes == "yes", options.text("cold_class").value_or("")};
+  if (tiers.cold_class == "GLACIER" || tiers.cold_class == "DEEP_ARCHIVE") {
+    return fail(Error(Code::invalid_argument,
+                      fmt::format("cold_class: an object in {} cannot be read", tiers.cold_class))
+                    .with_hint("choose a class with instant reads, such as GLACIER_IR"));
+  }
+  const auto age = options.text("cold_after");
+  if (!age) return tiers;
+  if (tiers.cold_class.empty())
+    return fail(Code::invalid_argument, "option 'cold_after' needs 'cold_class'");
+  const Result<Duration> parsed = parse_duration(*age);
+  if (!parsed) return fail(Error(parsed.error()).with_context("cold_after"));
+  tiers.cold_after = *parsed;
+  return tiers;
+}
+
+/// Appends the options that `read_tiers` reads.
+std::vector<OptionInfo> with_tier_options(std::vector<OptionInfo> table) {
+  table.append_range(std::to_array<OptionInfo>(
+      {{.name = "cold_class",
+        .help = "the service's class for [cold objects](../guides/tiering.md) of a group, such as "
+                "STANDARD_IA or NEARLINE",
+        .fallback = "none"},
+       {.name = "cold_after",
+        .help = "the age at which every object of a group is cold, such as 30d",
+        .fallback = "never"},
+       {.name = "s3_classes",
+        .help = "`yes` if the service has AWS's classes, so that a group's object gets the very "
+                "class that a client or a lifecycle rule names",
+        .choices = {"no", "yes"}}}));
+  return table;
+}
+
 }  // namespace
 
 const std::vector<OptionInfo>& option_table() {
-  static const std::vector<OptionInfo> table = {
-      {.name = "endpoint",
-       .help = "URL of the service, as http(s)://HOST:PORT",
-       .fallback = "`AWS_ENDPOINT_URL_S3`, `AWS_ENDPOINT_URL`, the profile's `endpoint_url`, else "
-                   "the region's AWS endpoint"},
-      {.name = "region",
-       .help = "the region to sign for",
-       .fallback = "`AWS_REGION`, `AWS_DEFAULT_REGION`, the profile's, else us-east-1"},
-      {.name = "addressing",
-       .help = "`path` (http://HOST/BUCKET), `virtual` (http://BUCKET.HOST) or `auto`: path for "
-               "a custom endpoint, virtual for AWS",
-       .choices = {"auto", "path", "virtual"}},
-      {.name = "profile",
-       .help = "section of `~/.aws/config` and `~/.aws/credentials`; a profile in the URL takes "
-               "precedence over credentials in the environment",
-       .fallback = "`AWS_PROFILE`, else default"},
-      {.name = "as_of",
-       .help = "opens a versioned bucket read-only as it was at this time, such as "
-               "2026-11-21T05:31:10Z ([guide](../guides/ransomware.md))",
-       .fallback = "none"},
-      {.name = "anonymous", .help = "`yes` to send requests unsigned", .choices = {"no", "yes"}},
-      {.name = "etag",
-       .help = "`opaque` if ETags are not MD5s; detected for encryption with KMS or customer keys",
-       .choices = {"md5", "opaque"}},
-      {.name = "conditional_put",
-       .help = "`yes` uses conditional writes if the service has them; `no` checks with a HEAD "
-               "instead; `strict` fails without them",
-       .choices = {"yes", "no", "strict"}},
-      {.name = "payload",
-       .help = "`signed` to include object data in the signature (about 0.8 CPU-s per GiB)",
-       .choices = {"unsigned", "signed"}},
-      {.name = "checksum",
-       .help = "`crc32c` or `crc64nvme` to send and verify checksums; requires trailing "
-               "checksums (AWS; not Ceph before 19)",
-       .choices = {"none", "crc32c", "crc64nvme"}},
-      {.name = "ca_file",
-       .help = "PEM file of CA certificates for https, in addition to `--ca-file`",
-       .fallback = "`AWS_CA_BUNDLE`"},
-      {.name = "ca_dir",
-       .help = "directory of CA certificates, prepared with `openssl rehash`",
-       .fallback = "none"},
-      {.name = "client_cert", .help = "PEM file of the TLS client certificate", .fallback = "none"},
-      {.name = "client_key",
-       .help = "PEM file of the client certificate's private key",
-       .fallback = "in the file of `client_cert`"},
-      {.name = "requester_pays",
-       .help = "`yes` to accept the charges of a Requester Pays bucket",
-       .choices = {"no", "yes"}},
-      {.name = "list_version",
-       .help = "`1` for a service that does not support ListObjectsV2",
-       .choices = {"2", "1"}},
-      {.name = "storage_class",
-       .help = "`x-amz-storage-class` of new objects",
-       .fallback = "the service's default"},
-      {.name = "sse",
-       .help = "`x-amz-server-side-encryption` of new objects, such as AES256 or aws:kms",
-       .fallback = "none"},
-      {.name = "sse_kms_key_id", .help = "the key for `sse=aws:kms`", .fallback = "none"},
-      {.name = "system_bucket",
-       .help = "for `s3://*`: the bucket that holds godwit's own objects",
-       .fallback = kDefaultSystemBucket},
-      escaping::escape_keys_option()};
+  static const std::vector<OptionInfo> table = with_tier_options(
+      {{.name = "endpoint",
+        .help = "URL of the service, as http(s)://HOST:PORT",
+        .fallback = "`AWS_ENDPOINT_URL_S3`, `AWS_ENDPOINT_URL`, the profile's `endpoint_url`, else "
+                    "the region's AWS endpoint"},
+       {.name = "region",
+        .help = "the region to sign for",
+        .fallback = "`AWS_REGION`, `AWS_DEFAULT_REGION`, the profile's, else us-east-1"},
+       {.name = "addressing",
+        .help = "`path` (http://HOST/BUCKET), `virtual` (http://BUCKET.HOST) or `auto`: path for "
+                "a custom endpoint, virtual for AWS",
+        .choices = {"auto", "path", "virtual"}},
+       {.name = "profile",
+        .help = "section of `~/.aws/config` and `~/.aws/credentials`; a profile in the URL takes "
+                "precedence over credentials in the environment",
+        .fallback = "`AWS_PROFILE`, else default"},
+       {.name = "as_of",
+        .help = "opens a versioned bucket read-only as it was at this time, such as "
+                "2026-11-21T05:31:10Z ([guide](../guides/ransomware.md))",
+        .fallback = "none"},
+       {.name = "anonymous", .help = "`yes` to send requests unsigned", .choices = {"no", "yes"}},
+       {.name = "etag",
+        .help = "`opaque` if ETags are not MD5s; detected for encryption with KMS or customer keys",
+        .choices = {"md5", "opaque"}},
+       {.name = "conditional_put",
+        .help = "`yes` uses conditional writes if the service has them; `no` checks with a HEAD "
+                "instead; `strict` fails without them",
+        .choices = {"yes", "no", "strict"}},
+       {.name = "payload",
+        .help = "`signed` to include object data in the signature (about 0.8 CPU-s per GiB)",
+        .choices = {"unsigned", "signed"}},
+       {.name = "checksum",
+        .help = "`crc32c` or `crc64nvme` to send and verify checksums; requires trailing "
+                "checksums (AWS; not Ceph before 19)",
+        .choices = {"none", "crc32c", "crc64nvme"}},
+       {.name = "ca_file",
+        .help = "PEM file of CA certificates for https, in addition to `--ca-file`",
+        .fallback = "`AWS_CA_BUNDLE`"},
+       {.name = "ca_dir",
+        .help = "directory of CA certificates, prepared with `openssl rehash`",
+        .fallback = "none"},
+       {.name = "client_cert",
+        .help = "PEM file of the TLS client certificate",
+        .fallback = "none"},
+       {.name = "client_key",
+        .help = "PEM file of the client certificate's private key",
+        .fallback = "in the file of `client_cert`"},
+       {.name = "requester_pays",
+        .help = "`yes` to accept the charges of a Requester Pays bucket",
+        .choices = {"no", "yes"}},
+       {.name = "list_version",
+        .help = "`1` for a service that does not support ListObjectsV2",
+        .choices = {"2", "1"}},
+       {.name = "storage_class",
+        .help = "`x-amz-storage-class` of new objects",
+        .fallback = "the service's default"},
+       {.name = "sse",
+        .help = "`x-amz-server-side-encryption` of new objects, such as AES256 or aws:kms",
+        .fallback = "none"},
+       {.name = "sse_kms_key_id", .help = "the key for `sse=aws:kms`", .fallback = "none"},
+       {.name = "system_bucket",
+        .help = "for `s3://*`: the bucket that holds godwit's own objects",
+        .fallback = kDefaultSystemBucket},
+       escaping::escape_keys_option()});
   return table;
 }
 
@@ -229,6 +266,7 @@ Result<Config> read_config(World& world, const StoreSpec& spec) {
   GODWIT_TRY(const std::string anonymous, options.choice("anonymous"));
   if (anonymous == "yes") config.signing = Signing::anonymous;
   config.storage_class = options.text("storage_class").value_or("");
+  GODWIT_TRY(config.tiers, read_tiers(options));
   config.server_side_encryption = options.text("sse").value_or("");
   config.kms_key_id = options.text("sse_kms_key_id").value_or("");
   GODWIT_CHECK(read_service(options, config));

@@ -8,6 +8,7 @@
 #include "http/transport.h"
 #include "store/s3/s3_dialect.h"
 #include "store/spec.h"
+#include "store/tiers.h"
 
 namespace godwit::s3 {
 
@@ -51,6 +52,7 @@ struct Config {
   std::optional<WallTime> as_of;  ///< see Snapshot
   http::TlsOptions tls;
   std::string storage_class;
+  Tiers tiers;
   std::string server_side_encryption;
   std::string kms_key_id;
   std::string url;        ///< without secrets

@@ -55,6 +55,7 @@ Capabilities capabilities_of(const Config& config) {
   // Scaleway Object Storage, "Managing multipart uploads".
   can.max_parts = config.endpoint.host.ends_with(".scw.cloud") ? 1'000 : 10'000;
   can.max_removes = kKeysPerRemove;
+  can.tiers = config.tiers;
   config.dialect->restrict(can);
   return can;
 }

@@ -19,8 +19,7 @@ godwit_add_test(scripted_test SHARDS 8
           events_test.cc forwarding_test.cc holes_test.cc late_report_test.cc local_reads_test.cc
           locations_test.cc lost_disks_test.cc members_test.cc planned_stop_test.cc progress_test.cc
           protections_test.cc records_test.cc return_test.cc script_fixture.cc siblings_test.cc
-          compound_faults_test.cc
-          unfinished_work_test.cc
+          compound_faults_test.cc tiering_test.cc unfinished_work_test.cc
   DEPS swarm_client)
 set_source_files_properties(compound_faults_test.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 set_source_files_properties(unfinished_work_test.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

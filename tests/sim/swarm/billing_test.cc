@@ -322,7 +322,8 @@ TEST_P(BilledRequests, successful_calls_cause_no_further_health_checks) {
     for (const auto& [call, count] : account.overhead)
       checks += call.starts_with("head") ? count : 0;
     RecordProperty("heads_at_" + store, checks);
-    EXPECT_LE(checks, 80) << store << ": " << testing::PrintToString(account.overhead);
+    EXPECT_LE(checks * int{24h / 10min}, 5000)
+        << store << ": " << testing::PrintToString(account.overhead);
   }
 }
 

@@ -124,6 +124,11 @@ S3Request encode_bucket_request(const Request& request) {
       // No object is this large, so the second rule visits every key, and must expire none.
       "<Rule><Filter><ObjectSizeGreaterThan>1000000000</ObjectSizeGreaterThan></Filter>"
       "<Status>Enabled</Status><Expiration><Days>1</Days></Expiration></Rule>"
+      // The third rule rewrites the row of every version, which must change nothing else.
+      "<Rule><Filter><ObjectSizeGreaterThan>0</ObjectSizeGreaterThan></Filter><Status>Enabled"
+      "</Status><Transition><Days>0</Days><StorageClass>STANDARD_IA</StorageClass></Transition>"
+      "<NoncurrentVersionTransition><NoncurrentDays>0</NoncurrentDays><StorageClass>GLACIER_IR"
+      "</StorageClass></NoncurrentVersionTransition></Rule>"
       "</LifecycleConfiguration>";
   constexpr const char* kLocation =
       "<CreateBucketConfiguration><LocationConstraint>{}</LocationConstraint>"

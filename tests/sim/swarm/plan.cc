@@ -54,6 +54,7 @@ constexpr auto kIngredients = std::to_array<IngredientRow>({
     {"failback", 25, kPrimary},
     {"stale_reads", 15, kEtcd},
     {"read_cache", 25},
+    {"tiering", 25},
     {"shards", 20, kPrimary},
     {"encryption", 25},
     {"events", 20, kPrimary},

@@ -41,6 +41,7 @@ enum class Ingredient : std::uint8_t {
   failback,        ///< the role returns to the first primary after a second in sync
   stale_reads,     ///< the group has `max_staleness`
   read_cache,      ///< each node has a read cache that holds a few objects
+  tiering,         ///< hosted stores move each body to a cold class after a few seconds
   shards,          ///< the group is one of two shards, and its stores hold objects of the other
   encryption,      ///< two of three puts and copies use SSE-S3
   events,          ///< a webhook receives the events of the bucket "docs"

@@ -69,6 +69,8 @@ Cluster::Options options_of(const Plan& plan, Story& story, Subscriber& subscrib
   if (plan.has(Ingredient::failback)) options.failover.failback = Failback::automatic;
   if (plan.has(Ingredient::stale_reads)) options.max_staleness = kMaxStaleness;
   if (plan.has(Ingredient::read_cache)) options.read_cache_size = 16 * kKiB;
+  if (plan.has(Ingredient::tiering))
+    options.tiers = {.has_s3_classes = true, .cold_class = "COLD", .cold_after = 4s, .min_size = 0};
   if (plan.has(Ingredient::keep_versions)) options.keep_versions = 24h;
   if (plan.has(Ingredient::scrub)) options.scrub_interval = 5s;
   if (plan.has(Ingredient::distance)) options.round_trip = 100ms;
@@ -133,6 +135,9 @@ std::string problem_in(const Plan& plan, const GroupStatus& status, const std::s
       continue;
     if (failure.work.starts_with("install ") && failure.work.contains(kRefusedPrefix)) continue;
     if (failure.work == "read objects" && failure.error.contains(kRefusedPrefix)) continue;
+    if (failure.work.starts_with("move objects") && plan.has(Ingredient::refusals) &&
+        failure.store.ends_with(RefusalRule::draw(plan).store))
+      continue;
     return fmt::format("failing work: cannot {}: {}", failure.work, failure.error);
   }
   return "";
