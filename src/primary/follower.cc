@@ -15,6 +15,8 @@ constexpr std::size_t kMinFetches = 4;
 constexpr Duration kAdvanceInterval = 200ms;
 /// How long a message waits for an earlier one, which has another connection.
 constexpr Duration kReorderPatience = 30s;
+/// The time after the start of a session in which this node may not know that the primary is back.
+constexpr Duration kContactTime = 5s;
 
 /// Returns false for the errors of a full or busy store, which refuses no particular body.
 bool may_make_hole(const Error& error) {
@@ -68,6 +70,10 @@ Task<LogState> Follower::describe(const Context& context) {
   LogState log{promised(),        journal().complete(),           journal().received().messages(),
                std::move(record), journal().notes().is_filling(), journal().complete()};
   for (const auto& [bucket, end] : journal().ahead()) log.furthest = std::max(log.furthest, end);
+  for (const auto& [key, refusal] : parts_.replica.installer().refusals()) {
+    if (session_ && refusal.last_attempt >= joined_at_ + kContactTime)
+      log.refused_bodies += refusal.missing_bodies;
+  }
   co_return log;
 }
 
@@ -194,6 +200,7 @@ Task<LogState> Follower::join(const Context& context, const Join& join) {
   last_session_ = join.session;
   latest_ = {};
   session_.emplace();
+  joined_at_ = world_.mono_now();
   tasks_.spawn(watch_filling(Context(world_).with_cancel(session_->token())));
   co_return co_await describe(context);
 }
@@ -243,7 +250,13 @@ Task<void> Follower::append(const Context& context, Append message) {
   GODWIT_CO_CHECK(check_session(message.session));
   if (message.number <= latest_.number) co_return Result<void>();
   const CancelScope in_session(context, session_->token());
-  parts_.replica.run().set_lazy(!message.is_awaited);
+  // A new store's first copy waits for the segments of its rows.
+  const auto is_bulk = [](const Shipment& each) {
+    return each.entry.kind() == format::Entry::JUMP || each.entry.kind() == format::Entry::IMPORT;
+  };
+  const bool starts_copy =
+      journal().notes().is_filling() && std::ranges::any_of(message.entries, is_bulk);
+  parts_.replica.run().set_lazy(!message.is_awaited && !starts_copy);
   Result<void> received = co_await receive(in_session.context(), std::move(message.entries));
   if (received) received = check_session(message.session);
   if (!received) {

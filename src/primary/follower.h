@@ -98,6 +98,7 @@ class Follower final : public Target {
   Position last_flushed_ = journal().received().end();
 
   SessionId last_session_;
+  MonoTime joined_at_{};
   std::optional<CancelSource> session_;  ///< absent between two sessions
   Append latest_;                        ///< without its entries
   std::uint64_t first_commit_ = 0;       ///< in the session's first message

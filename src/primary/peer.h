@@ -21,6 +21,8 @@ struct LogState {
   // Only Peer::describe sets these two fields.
   Position applied = {};
   std::uint64_t missing_bodies = 0;  ///< of the applied rows
+  /// Those of them that the store has tried and failed to copy during the present session.
+  std::uint64_t refused_bodies = 0;
 
   [[nodiscard]] EpochEnds received() const { return EpochEnds(history); }
 };

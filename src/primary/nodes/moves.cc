@@ -523,7 +523,10 @@ asio::awaitable<std::vector<Candidate>> NodeSet::Moves::find_holders() {
     GODWIT_CO_TRY(LogState log, co_await store.describe(limited));
     // A target completes a write of a weaker mode without the body, which follows later.
     const Position& reached = is_async ? log.complete : log.applied;
-    const bool has_bodies = is_async || (own && log.missing_bodies <= own->missing_bodies);
+    // After the stop, a hole that has outlasted this primary's return is no effect of the stop.
+    const std::uint64_t excused = set_.is_draining_ ? 0 : log.refused_bodies;
+    const bool has_bodies =
+        is_async || (own && log.missing_bodies <= std::max(own->missing_bodies, excused));
     if (store.is_remote() && !log.is_filling && has_bodies && reached.epoch == goal.epoch &&
         reached.index >= goal.index)
       holders.push_back(store.name());

@@ -178,6 +178,19 @@ TEST_P(PlannedStopWithCommits, keeps_a_weaker_write_of_an_earlier_process) {
   EXPECT_TRUE(installs("b", "docs/new", "acknowledged", 2min));
 }
 
+TEST_P(PlannedStopWithCommits, a_lasting_hole_prevents_no_failover_once_the_stop_is_over) {
+  for (const std::string store : {"b", "c"})
+    refuse_bodies(store, "docs/new", Code::permission_denied);
+  put_without_waiting("refused");
+  stop("a");
+  restart("a");
+  wait(2min);
+  set_reachable("a", false);
+  expect_failover();
+  resume_copies();
+  reconnect_all();
+}
+
 TEST_P(PlannedStopWithCommits, keeps_a_weaker_write_that_arrives_during_a_drain_that_is_killed) {
   node("a").group->shutdown().begin();
   delay_copies();
