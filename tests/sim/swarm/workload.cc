@@ -156,7 +156,12 @@ asio::awaitable<void> Workload::transfer_slowly(Duration time) {
   put.value = fmt::format("{}{}{}", key, kSized, plan_.large_size);
   if (dice.chance(50) && plan_.has(Ingredient::multipart)) put.value += kInParts;
   if (is_slow) put.bytes_per_second = rate;
-  if ((co_await client_.send(node, put)).status != Status::ok) co_return;
+  if ((co_await client_.send(node, put)).status != Status::ok) {
+    // The simulated primary never learns that the client has left, and goes on uploading to one
+    // target after the other. The stores may differ until that request has ended.
+    (co_await world_.sleep_until(world_.mono_now() + 2 * kSlowTransfer, CancelToken())).value();
+    co_return;
+  }
   world_.mark("a slow transfer succeeds");
   co_await client_.send(node, {.bucket = kDocs, .key = key, .bytes_per_second = rate});
 }
