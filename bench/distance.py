@@ -324,6 +324,23 @@ def to_s3(lab):
     yield backlog(lab, "an S3 store", 3000, lab.start_single(stores))
 
 
+def first_copy(lab):
+    """Both times include the start of the process."""
+    count, url, source = lab.scaled(2000), lab.start_store(FAR_MS), lab.home / "near"
+    (source / "plain").mkdir(parents=True)
+    for number in range(count):
+        (source / "plain" / f"{number:06}").write_bytes(BODY)
+    command = [lab.binary, "sync", source, url.replace("store?", "store/synced/?")]
+    by_sync = seconds_of(subprocess.run, command, check=True, capture_output=True, env=CREDENTIALS)
+
+    def replicate():
+        lab.start_single({"near": f"file://{source}", "far": url})
+        eventually(lambda: lab.count_stored("plain/0") == count, timeout=TIMEOUT)
+    by_daemon = seconds_of(replicate)
+    yield (f"First copy of {count:,} objects of 4 KiB to an S3 store {FAR_MS} ms away", f"{by_daemon:.1f} s",
+           verdict(f"{by_sync:.1f} s, as `godwit sync`", by_daemon <= by_sync))
+
+
 def adoption(lab):
     count, store = lab.scaled(100_000), lab.start_store(CLOUD_MS)
     lab.fill(lab.store_port, paths_in("store/plain", count), size=16)
@@ -428,8 +445,8 @@ def replicated_put(lab):
 
 
 TABLES = {f"Request at a node {FAR_MS} ms from the primary": [leased, stale, reads, writes, revocation],
-          "Background work": [to_node, to_s3, adoption, lifecycle, expiry, tombstones, idle,
-                              replicated_put]}
+          "Background work": [to_node, to_s3, first_copy, adoption, lifecycle, expiry, tombstones,
+                              idle, replicated_put]}
 
 
 def name_of(case):
