@@ -35,6 +35,7 @@ Task<void> Tiering::sweep(const Context& context) {
   constexpr std::size_t kConcurrentMoves = 8;
   constexpr int kMaxFailures = 16;
   const std::string all_keys;
+  const bool is_resumed = !cursor_.key.empty();
   Result<void> result;
   int failed = 0;
   for (const format::Table table : {format::OBJECT, format::VERSION, format::RETAINED}) {
@@ -57,6 +58,8 @@ Task<void> Tiering::sweep(const Context& context) {
     }
   }
   cursor_ = {};
+  // A success must include the bodies that have failed before.
+  if (result && is_resumed) result = co_await sweep(context);
   co_return result;
 }
 
