@@ -64,6 +64,8 @@ include(GodwitCcache)
 find_program(MOLD mold)
 if(MOLD)
   add_link_options(-fuse-ld=mold)
+  # GCC 16 adds libatomic with a linker script that Debian 13's mold cannot read. godwit needs none.
+  add_link_options($<$<CXX_COMPILER_ID:GNU>:-fno-link-libatomic>)
 endif()
 
 find_package(Threads REQUIRED)
