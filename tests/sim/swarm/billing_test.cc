@@ -6,6 +6,7 @@
 #include "sim/swarm/script_fixture.h"
 #include "store/layers/around.h"
 #include "store/objects.h"
+#include "support/store_calls.h"
 
 namespace godwit::swarm {
 namespace {
@@ -17,6 +18,7 @@ struct Account {
   std::map<std::string, int> overhead;  ///< the requests without client data, by call and key
   std::vector<std::string> downloads;   ///< the names of plain objects and spares
   int data_writes = 0;
+  int data_heads = 0;
   int copies = 0;
   std::function<Task<void>()> before_copy = {};  ///< runs once; the copy then ignores its condition
   bool copies_parts = true;
@@ -60,6 +62,8 @@ class HostedStore final : public Around {
       ++account_.overhead[fmt::format("{} {}", to_string(call.operation), call.key)];
     } else if (call.operation == godwit::Operation::get) {
       account_.downloads.emplace_back(call.key);
+    } else if (call.operation == godwit::Operation::head) {
+      ++account_.data_heads;
     } else if (call.operation == godwit::Operation::put) {
       ++account_.data_writes;
       GODWIT_CO_CHECK(co_await context.sleep(account_.put_delay));
@@ -293,6 +297,27 @@ TEST_P(CachedReads, download_each_version_once) {
 }
 
 INSTANTIATE_TEST_SUITE_P(, CachedReads, testing::Values(Variant{.stores = 2}),
+                         testing::PrintToStringParamName());
+
+class FirstCopy : public Billing {};
+
+TEST_P(FirstCopy, looks_at_few_names_and_keeps_the_objects_that_the_target_already_has) {
+  constexpr int kKeys = 400;
+  const auto key = [](int number) { return fmt::format("{:03}", number); };
+  for (int i = 0; i < kKeys; ++i) put_object(key(i), "ours");
+  ASSERT_TRUE(result_of(test::put_object(context_, cluster_.store("d"), "docs/398", "ours")));
+  ASSERT_TRUE(result_of(test::put_object(context_, cluster_.store("d"), "docs/399", "theirs")));
+  ASSERT_TRUE(result_of(cluster_.reconfigure(node("a"), {"a", "b", "d"})));
+  for (int i = 0; i < kKeys; ++i) EXPECT_TRUE(installs("d", "docs/" + key(i), "ours", 1min)) << i;
+  EXPECT_LT(accounts_["d"].data_heads, kKeys / 2);
+  const std::vector<ReviewItem> items = review();
+  ASSERT_EQ(items.size(), 1U);
+  EXPECT_EQ(items.front().key, "docs/399");
+}
+
+INSTANTIATE_TEST_SUITE_P(, FirstCopy,
+                         testing::Values(Variant{
+                             .stores = 2, .has_node_per_store = false, .has_spare = true}),
                          testing::PrintToStringParamName());
 
 class BilledRequests : public Billing {
