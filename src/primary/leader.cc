@@ -211,6 +211,8 @@ void Leader::ship(const format::Entry& entry, std::span<StagedBody> bodies) {
   if (policy_.mode == Mode::async && entry.kind() == format::Entry::PROTECTION &&
       std::ranges::count(entry.rows(), format::RECORD, &format::Row::table) > 0)
     settings_[entry.position().index()] = world_.mono_now();
+  if (policy_.mode == Mode::async && entry.kind() == format::Entry::PROTECTION)
+    unprotected_[entry.bucket()] = entry.position().index();
   progress_.last_shipped = world_.mono_now();
   for (Feed& feed : feeds_) feed.ship(entry, bodies);
   for (StagedBody& body : bodies) body.copies.clear();  // The remaining targets have left.
@@ -492,11 +494,13 @@ Task<std::uint64_t> Leader::commit_write(const Context& context, Decision decisi
     // This leader cannot tell whether a later epoch has committed, even at the same primary.
     if (!is_alone() && from_message(draft.entry.position()).epoch != first_.epoch)
       return fail(primary_has_moved());
-    GODWIT_CHECK(decision(draft));
+    Result<void> decided = decision(draft);
+    is_protection = draft.entry.kind() == format::Entry::PROTECTION;
+    if (!decided) bucket = draft.entry.bucket();
+    GODWIT_CHECK(std::move(decided));
     index = draft.entry.position().index() - (draft.entry.rows().empty() ? 1 : 0);
     // A successor is chosen by its complete position, so no bucket may pass such a write.
     if (is_stronger(mode, policy_.mode)) draft.entry.clear_bucket();
-    is_protection = draft.entry.kind() == format::Entry::PROTECTION;
     if (is_stronger(policy_.mode, mode) && !is_protection && !is_alone())
       weaken(draft.entry, needed, has_large_body);
     if (!draft.entry.rows().empty()) bucket = draft.entry.bucket();
@@ -510,6 +514,13 @@ Task<std::uint64_t> Leader::commit_write(const Context& context, Decision decisi
   if (!written && context.check() && !limited.check()) {
     co_return fail(Error(Code::timed_out, "too few targets have acknowledged the log in time")
                        .with(written.error().outcome()));
+  }
+  // A refusal such as "the bucket exists" confirms the earlier protection, so it must wait as well.
+  const auto earlier = unprotected_.find(bucket);
+  if (!written && is_protection && written.error().code() == Code::precondition_failed &&
+      earlier != unprotected_.end()) {
+    if (auto safe = co_await protect(context, earlier->second, bucket); !safe)
+      co_return fail(std::move(safe).error().with(Outcome::not_applied));
   }
   GODWIT_CO_CHECK(written);
   if (policy_.degrades && policy_.has_members() &&
@@ -540,11 +551,15 @@ Task<void> Leader::protect(const Context& context, std::uint64_t index, const st
       feed.status.missed_protection = std::max(feed.status.missed_protection, index);
   }
   changed_.notify_all();
-  co_return co_await wait_until(context, [&] {
+  GODWIT_CO_CHECK(co_await wait_until(context, [&] {
     return std::ranges::all_of(roster_.may_be_named(), [&](const auto& name) {
       return voters_.feed_of(name).has(index, bucket);
     });
-  });
+  }));
+  if (const auto last = unprotected_.find(bucket);
+      last != unprotected_.end() && last->second <= index)
+    unprotected_.erase(last);
+  co_return Result<void>();
 }
 
 Task<void> Leader::wait_for_copies(const Context& context, const Need& need, std::uint64_t index,

@@ -160,6 +160,8 @@ class Leader {
   /// The changed records that an `async` failover could still undo, with the times of their
   /// entries.
   std::map<std::uint64_t, MonoTime> settings_;
+  /// By bucket: the last protection for which `protect` has not succeeded.
+  std::map<std::string, std::uint64_t> unprotected_;
   bool is_held_ = false;
   std::size_t writing_ = 0;  ///< see `count_write`
   std::size_t waiters_ = 0;  ///< for targets that no commit waits for

@@ -326,6 +326,23 @@ TEST_P(CopiedProtection, a_replayed_lock_is_not_lost_silently_in_the_next_failov
   EXPECT_TRUE(lock_of(version) == "ON/" || !keys_for_review().empty());
 }
 
+class RepeatedProtection : public ScriptedTest {};
+INSTANTIATE_TEST_SUITE_P(, RepeatedProtection,
+                         testing::Values(Variant{.mode = Mode::async, .stores = 2}),
+                         testing::PrintToStringParamName());
+
+TEST_P(RepeatedProtection, is_acknowledged_only_once_no_failover_can_undo_the_first_attempt) {
+  settle();
+  cluster_.set_stalled("b", true);
+  start({Verb::create_bucket, "fresh"});
+  wait(500ms);
+  must({Verb::create_bucket, "fresh"});
+  EXPECT_FALSE(state().member("b").is_in_sync()) << "b lacks the bucket, and could take over";
+  finish();
+  cluster_.set_stalled("b", false);
+  bring_back();
+}
+
 class SharedProtection : public ScriptedTest {};
 INSTANTIATE_TEST_SUITE_P(, SharedProtection, testing::Values(Variant{.mode = Mode::async}),
                          testing::PrintToStringParamName());
