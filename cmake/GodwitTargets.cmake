@@ -80,26 +80,32 @@ function(godwit_add_gtest name)
   target_link_libraries(${name} PRIVATE godwit_sim_world GTest::gmock GTest::gtest_main)
 endfunction()
 
-# godwit_add_test(NAME [SHARDS count] SOURCES file... [DEPS layer...] [LINK library...])
+# godwit_add_test(NAME [SHARDS count] [SKIP_IF_SANITIZED filter] SOURCES file... [DEPS layer...]
+#                 [LINK library...])
 # Defines a GoogleTest program that needs no server, and registers the program with CTest.
 # The thread sanitizer runs the program, unless NAME is in GODWIT_SINGLE_THREADED_TESTS or the
 # folder has the label no_tsan. In those cases, the program aborts if it starts a thread.
 # SHARDS splits a long program into the tests NAME_1, NAME_2 and so on, which start first.
+# A build with sanitizers leaves out the tests that match the GoogleTest filter SKIP_IF_SANITIZED.
 function(godwit_add_test name)
-  cmake_parse_arguments(ARG "" "SHARDS" "" ${ARGN})
+  cmake_parse_arguments(ARG "" "SHARDS;SKIP_IF_SANITIZED" "" ${ARGN})
+  set(command ${name})
+  if(GODWIT_SANITIZE AND ARG_SKIP_IF_SANITIZED)
+    list(APPEND command --gtest_filter=-${ARG_SKIP_IF_SANITIZED})
+  endif()
   godwit_add_gtest(${name} ${ARG_UNPARSED_ARGUMENTS})
   if(ARG_SHARDS)
     set(tests "")
     foreach(shard RANGE 1 ${ARG_SHARDS})
       math(EXPR index "${shard} - 1")
-      add_test(NAME ${name}_${shard} COMMAND ${name})
+      add_test(NAME ${name}_${shard} COMMAND ${command})
       set_tests_properties(${name}_${shard} PROPERTIES
         COST 2000 ENVIRONMENT "GTEST_TOTAL_SHARDS=${ARG_SHARDS};GTEST_SHARD_INDEX=${index}")
       list(APPEND tests ${name}_${shard})
     endforeach()
   else()
     set(tests ${name})
-    add_test(NAME ${name} COMMAND ${name})
+    add_test(NAME ${name} COMMAND ${command})
   endif()
   get_directory_property(labels LABELS)
   if(name IN_LIST GODWIT_SINGLE_THREADED_TESTS OR "no_tsan" IN_LIST labels)

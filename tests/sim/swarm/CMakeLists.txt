@@ -14,7 +14,10 @@ set_source_files_properties(inspection.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION 
 target_link_libraries(godwit_swarm_client PUBLIC godwit_s3_model godwit_simulation)
 godwit_use_precompiled(godwit_swarm_client)
 
-godwit_add_test(scripted_test SHARDS 8
+# The sanitizers make a test up to 45 times slower, so one that exchanges heartbeats for a simulated
+# hour would take minutes.
+godwit_add_test(scripted_test SHARDS 16
+  SKIP_IF_SANITIZED "BilledRequests.*_nodes*:Tiering.*_nodes*:*.does_not_pause_lifecycle_rules/*"
   SOURCES after_failover_test.cc billing_test.cc deposed_primary_test.cc epochs_test.cc
           events_test.cc forwarding_test.cc holes_test.cc late_report_test.cc local_reads_test.cc
           locations_test.cc lost_disks_test.cc members_test.cc planned_stop_test.cc progress_test.cc

@@ -93,7 +93,8 @@ TEST_P(Tiering, each_store_moves_old_versions_once_and_leaves_small_ones_and_its
   EXPECT_EQ(send_unjudged({"GET", "/docs/k?versionId=" + older}).body, large('a'));
 
   for (auto& [name, service] : services_) service = {};
-  restart_in_place({"a", "b"}, Crash::power);
+  restart_in_place({"a"}, Crash::power);
+  if (GetParam().has_node_per_store) restart_in_place({"b"}, Crash::power);
   wait(15min);
   for (const auto& [name, service] : services_) EXPECT_EQ(service.copies, 0) << name;
 }
@@ -138,10 +139,14 @@ TEST_P(Tiering, a_service_that_refuses_the_class_keeps_its_objects_and_is_report
   EXPECT_TRUE(installs("a", "docs/k", large('b')));
 }
 
-INSTANTIATE_TEST_SUITE_P(, Tiering,
-                         testing::Values(Variant{
-                             .stores = 2, .versioning = "Enabled", .lifecycle_day = "2m"}),
-                         testing::PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(
+    , Tiering,
+    testing::Values(Variant{.stores = 2, .versioning = "Enabled", .lifecycle_day = "2m"},
+                    Variant{.stores = 2,
+                            .has_node_per_store = false,
+                            .versioning = "Enabled",
+                            .lifecycle_day = "2m"}),
+    testing::PrintToStringParamName());
 
 }  // namespace
 }  // namespace godwit::swarm
