@@ -487,6 +487,7 @@ Task<std::uint64_t> Leader::commit_write(const Context& context, Decision decisi
   }
   std::uint64_t index = 0;
   bool is_protection = false;
+  bool is_refused = false;
   std::string bucket;
   const std::size_t needed = voters_.need_of(mode).count;
   const bool has_large_body = !std::ranges::all_of(bodies, &StagedBody::is_inline);
@@ -496,7 +497,8 @@ Task<std::uint64_t> Leader::commit_write(const Context& context, Decision decisi
       return fail(primary_has_moved());
     Result<void> decided = decision(draft);
     is_protection = draft.entry.kind() == format::Entry::PROTECTION;
-    if (!decided) bucket = draft.entry.bucket();
+    is_refused = !decided;
+    if (is_refused) bucket = draft.entry.bucket();
     GODWIT_CHECK(std::move(decided));
     index = draft.entry.position().index() - (draft.entry.rows().empty() ? 1 : 0);
     // A successor is chosen by its complete position, so no bucket may pass such a write.
@@ -515,11 +517,13 @@ Task<std::uint64_t> Leader::commit_write(const Context& context, Decision decisi
     co_return fail(Error(Code::timed_out, "too few targets have acknowledged the log in time")
                        .with(written.error().outcome()));
   }
-  // A refusal such as "the bucket exists" confirms the earlier protection, so it must wait as well.
-  const auto earlier = unprotected_.find(bucket);
-  if (!written && is_protection && written.error().code() == Code::precondition_failed &&
-      earlier != unprotected_.end()) {
-    if (auto safe = co_await protect(context, earlier->second, bucket); !safe)
+  const bool needs_protection = is_protection && policy_.mode == Mode::async;
+  // A refusal such as "the bucket exists" confirms an earlier protection, so it must wait as well.
+  // That protection can be among the inherited entries, which all precede the epoch's first one.
+  if (needs_protection && is_refused) {
+    const auto own = unprotected_.find(bucket);
+    const std::uint64_t earlier = own != unprotected_.end() ? own->second : first_.index;
+    if (auto safe = co_await protect(context, earlier, bucket); !safe)
       co_return fail(std::move(safe).error().with(Outcome::not_applied));
   }
   GODWIT_CO_CHECK(written);
@@ -532,7 +536,7 @@ Task<std::uint64_t> Leader::commit_write(const Context& context, Decision decisi
         !copied)
       co_return fail(lack_of_copies(std::move(copied).error()));
   }
-  if (is_protection && policy_.mode == Mode::async) {
+  if (needs_protection) {
     if (auto safe = co_await protect(context, index, bucket); !safe)
       co_return fail(std::move(safe).error().with(Outcome::unknown));
   }
@@ -568,6 +572,7 @@ Task<void> Leader::wait_for_copies(const Context& context, const Need& need, std
   const auto may_get_entry = [&](const Feed* feed) {
     return has_entry(feed) || feed->is_promising();
   };
+  if (count_feeds(need.feeds, has_entry) >= need.count) co_return Result<void>();
   ++waiters_;
   update();
   Result<void> waited = co_await wait_until(context.with_timeout(voters_.timeout_of(need)), [&] {

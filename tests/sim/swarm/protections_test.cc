@@ -343,6 +343,22 @@ TEST_P(RepeatedProtection, is_acknowledged_only_once_no_failover_can_undo_the_fi
   bring_back();
 }
 
+TEST_P(RepeatedProtection, also_waits_for_a_first_attempt_before_a_restart_of_the_primary) {
+  ASSERT_TRUE(result_of(node("a").group->failover().pause_failover(context_)));
+  settle();
+  cluster_.set_stalled("b", true);
+  start({Verb::create_bucket, "fresh"});
+  wait(500ms);
+  run(cluster_.kill(node("a"), Crash::process));
+  finish();
+  run(cluster_.start(node("a")));
+  ASSERT_TRUE(until([this] { return node("a").group->is_serving(); }));
+  must({Verb::create_bucket, "fresh"});
+  EXPECT_FALSE(state().member("b").is_in_sync()) << "b lacks the bucket, and could take over";
+  cluster_.set_stalled("b", false);
+  bring_back();
+}
+
 class SharedProtection : public ScriptedTest {};
 INSTANTIATE_TEST_SUITE_P(, SharedProtection, testing::Values(Variant{.mode = Mode::async}),
                          testing::PrintToStringParamName());
