@@ -65,7 +65,7 @@ std::string SpanContext::traceparent() const {
 
 void Trace::add(Stage stage, MonoTime began) {
   GODWIT_ASSERT(is_collecting());
-  stage.start = began - begun_;
+  stage.start = began - *arrival_;
   std::ignore = stage_for(std::move(stage));  // a full trace omits the stage
 }
 

@@ -51,6 +51,8 @@ class Trace {
   explicit Trace(std::string id) : id_(std::move(id)) {}
 
   [[nodiscard]] const std::string& id() const { return id_; }
+  /// Returns when the request has arrived, or nullopt for background work.
+  [[nodiscard]] std::optional<MonoTime> arrival() const { return arrival_; }
   /// Returns true between `Tracer::begin` and `Tracer::finish`.
   [[nodiscard]] bool is_collecting() const { return world_ != nullptr; }
   /// Returns the value to pass on to other nodes and to background copies, or "".
@@ -66,11 +68,11 @@ class Trace {
 
   /// Returns the stage that counts a call, or null.
   [[nodiscard]] Stage* stage_for(Stage call);
-  [[nodiscard]] Duration elapsed() const { return world_->mono_now() - begun_; }
+  [[nodiscard]] Duration elapsed() const { return world_->mono_now() - *arrival_; }
 
   const std::string id_;
   World* world_ = nullptr;
-  MonoTime begun_{};
+  std::optional<MonoTime> arrival_;
   /// A running call has subtracted its start from `duration`, and will add its end.
   std::vector<Stage> stages_;
   Bytes stored_ = 0;  ///< sent to stores

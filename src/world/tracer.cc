@@ -82,9 +82,9 @@ bool is_fault(Code code) {
 
 std::shared_ptr<Trace> Tracer::begin(const RequestOrigin& origin) {
   auto trace = std::make_shared<Trace>(std::string(origin.request_id));
+  trace->arrival_ = world_.mono_now();
   if (!listener_) return trace;
   trace->world_ = &world_;
-  trace->begun_ = world_.mono_now();
   trace->stages_.reserve(kUsualStages);
   if (!origin.traceparent.empty()) trace->parent_ = SpanContext::parse(origin.traceparent);
   const std::optional<SpanContext>& parent = trace->parent_;
@@ -166,7 +166,7 @@ void Tracer::record(const Context& context, StoreCall call) {
     outcome.error = to_string(*error);
     outcome.is_fault = is_fault(*error);
   }
-  alone->add(std::move(call.stage), alone->begun_);
+  alone->add(std::move(call.stage), *alone->arrival_);
   conclude(*alone, outcome, duration, policy);
 }
 

@@ -380,14 +380,17 @@ bool NodeSet::is_worth_waiting() const {
 
 Task<void> NodeSet::await_ready(const Context& context, Purpose purpose) {
   const MonoTime begun = world_.mono_now();
+  // A read may show any state since its request's arrival, so all its calls share a confirmation.
+  const Trace* const request = purpose == Purpose::read ? context.trace().get() : nullptr;
+  const MonoTime since = request != nullptr ? request->arrival().value_or(begun) : begun;
   while (has_primary()) {
     Result<void> ready = check_ready(purpose);
     // A write would fail at a store that is about to be replaced.
     if (ready && purpose == Purpose::write && local().fault() != nullptr && is_worth_waiting() &&
         policy().fails_over && world_.mono_now() < begun + 10s)
       ready = fail(*local().fault());
-    if (ready && lease_.is_confirmed(begun)) co_return ready;
-    if (ready) ready = co_await lease_.confirm(context, begun);
+    if (ready && lease_.is_confirmed(since)) co_return ready;
+    if (ready) ready = co_await lease_.confirm(context, since);
     if (ready) continue;
     Result<void> waited = ready;
     if (is_moving_ || is_worth_waiting())

@@ -231,6 +231,17 @@ INSTANTIATE_TEST_SUITE_P(
     Values(Variant{.mode = Mode::async, .stores = 2, .coordination = Coordination::witness}),
     PrintToStringParamName());
 
+TEST_P(SlowAsyncWitness, delays_a_read_only_once_while_the_lost_target_could_take_over) {
+  kill("b", Crash::power);
+  wait(15s);
+  ASSERT_TRUE(state().member("b").is_in_sync());
+  for (const char* const target : {"/docs", "/docs/absent", "/docs/k?tagging", "/absent/k"}) {
+    const MonoTime begun = world_.mono_now();
+    EXPECT_LT(send_unjudged({"GET", target}).status, 500) << target;
+    EXPECT_LT(world_.mono_now() - begun, 2 * cluster_.options().coordinator_delay) << target;
+  }
+}
+
 TEST_P(SlowAsyncWitness, a_successor_waits_for_the_long_lease) {
   cluster_.network().cut("b", true);
   wait(8s);
