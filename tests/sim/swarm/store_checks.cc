@@ -40,9 +40,14 @@ asio::awaitable<void> StoreChecks::until_settled() {
 
 asio::awaitable<void> StoreChecks::until_tidy() {
   const bool has_late_writes = plan_.has(Ingredient::late_writes);
-  if (has_late_writes || Dice(plan_.seed, "idle").chance(25)) co_return co_await until_settled();
-  const Context patience =
-      context_.with_timeout(2 * cluster_.options().timeouts.late_write_window + 30s);
+  // A move to a cold class uploads a large body twice, and needs a spare meanwhile.
+  const bool moves_slowly = plan_.has(Ingredient::tiering) && plan_.has(Ingredient::slow_transfers);
+  if (has_late_writes || Dice(plan_.seed, "idle").chance(25)) {
+    co_await until_settled();
+    if (!moves_slowly) co_return;
+  }
+  const Context patience = context_.with_timeout(2 * cluster_.options().timeouts.late_write_window +
+                                                 30s + (moves_slowly ? 4 : 0) * kSlowTransfer);
   for (bool is_tidy = false; !is_tidy;) {
     if (!co_await patience.sleep(10s)) break;
     is_tidy = std::ranges::none_of(cluster_.nodes(), has_doubts);
