@@ -12,6 +12,7 @@ import subprocess
 import pytest
 
 from support.gateway import MIB, Gateway, client_of, noise
+from support.wait import eventually
 from support.work import bytes_written_for_version
 
 KEYS = [f"folder/{number}" for number in range(24)]
@@ -77,6 +78,24 @@ def test_small_requests_keep_their_numbers_of_system_calls(gateway):
     check(put, 16, fsyncs=1)
     check(put, 16, fsyncs=1)
     check(delete, 14, fsyncs=1)
+
+
+@pytest.mark.parametrize("is_versioned", [False, True])
+def test_an_object_of_4_kib_takes_one_inode_and_one_block(gateway, is_versioned):
+    store = gateway.home / "dir"
+    gateway.daemon.start()
+    gateway.s3.create_bucket(Bucket="bucket")
+    if is_versioned:
+        enable_versioning(gateway.s3)
+    for key in KEYS:
+        gateway.put(key, noise(4096))
+    eventually(lambda: all((store / "bucket" / key).exists() for key in KEYS))
+    gateway.daemon.stop()
+
+    files = [path for path in store.rglob("*") if path.is_file()]
+    objects = [path for path in files if not path.is_relative_to(store / ".godwit")]
+    assert [path.stat().st_blocks * 512 for path in objects if path.stat().st_size > 0] == [4096] * len(KEYS)
+    assert len(files) - len(KEYS) < 12, "the log's files are shared by all objects"
 
 
 def test_an_upload_is_written_twice_and_its_version_is_never_copied(gateway):
