@@ -127,7 +127,8 @@ S3Task<void> Buckets::drop_dangling_pointer(const std::string& name, const Reque
   const std::string pointer = pointer_of(name);
   if (pointer.empty()) co_return S3Result<void>();
   const std::string group = group_in(pointer);
-  GODWIT_CO_TRY(const Bucket place, resolve({group}, request_id));
+  // This read must follow that of the pointer, so it must not count as begun with the request.
+  GODWIT_CO_TRY(const Bucket place, resolve({group}, request_id.text()));
   GODWIT_CO_TRY(const std::string valid, co_await pointer_to(place, group, name));
   if (pointer == valid) co_return S3Result<void>();
   if (pointer == valid + kAbandoned) GODWIT_CO_CHECK(co_await delete_target(place, name, valid));
@@ -208,6 +209,8 @@ S3Task<void> Buckets::create(const std::string& name, const RequestId& request_i
     const S3Result<Bucket> found = co_await find(name, request_id);
     if (!found && found.error().code != kNoSuchBucket) GODWIT_CO_CHECK(found);
     if (!found || (created && pointer_of(name) != request.pointer)) co_return lost_race(name);
+  } else if (home_ != nullptr) {
+    GODWIT_CO_CHECK(co_await home_->confirm(name));
   }
   const std::string actual = location_of(name).group;
   if (group.empty() || actual == group) co_return created;

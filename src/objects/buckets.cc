@@ -374,8 +374,12 @@ S3Task<void> Buckets::remove_from_group(const std::string& name, const RequestId
   if (config_.buckets.contains(name)) {
     co_return refuse(kAccessDenied, "the bucket is defined in the config: remove it there");
   }
-  GODWIT_CO_TRY(Bucket bucket, co_await find(name, request_id));
+  S3Result<Bucket> found = co_await find(name, request_id);
   const std::string group = location_of(name).group;
+  if (!found && found.error().code == kNoSuchBucket && records_.contains(group) &&
+      check_bucket_name(name))
+    GODWIT_CO_CHECK(co_await records_.at(group).confirm(name));
+  GODWIT_CO_TRY(Bucket bucket, std::move(found));
   bucket.reads = groups_.at(group).latest_reads();
   // A primary checks again. This check spares the uploads of a bucket that must stay.
   GODWIT_CO_CHECK(co_await check_deletable(bucket, request));

@@ -546,7 +546,12 @@ Task<std::uint64_t> Leader::commit_write(const Context& context, Decision decisi
 /// An automatic failover must not undo a protection, but a lost target must not prevent one.
 Task<void> Leader::protect(const Context& context, std::uint64_t index, const std::string& bucket) {
   Need targets = voters_.need_of(Mode::sync);
-  std::erase_if(targets.feeds, [](const Feed* feed) { return !feed->is_in_sync(); });
+  std::erase_if(targets.feeds, [this](const Feed* feed) {
+    // At the start of an epoch, a named target has had no time to get in sync.
+    const bool is_arriving = feed->complete_index() == 0 && feed->is_promising() &&
+                             has_name(roster_.may_be_named(), feed->target().name());
+    return !feed->is_in_sync() && !is_arriving;
+  });
   targets.count = targets.feeds.size();
   const Result<void> copied = co_await wait_for_copies(context, targets, index, bucket);
   if (!copied && stop_.token().cancelled()) co_return fail(primary_has_moved());

@@ -227,6 +227,7 @@ Task<void> AccessKeys::update(const std::string& id, KeyEdit edit) {
   // not_found only for a key that cannot return.
   if ((updated || !edited) && !ended.empty())
     GODWIT_CO_CHECK(co_await write_revocation(*folder, ended));
+  if (!edited) GODWIT_CO_CHECK(co_await folder->confirm(id));
   co_return updated;
 }
 

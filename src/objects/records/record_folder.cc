@@ -184,6 +184,18 @@ Task<Receipt> RecordFolder::write(const std::string& name, const std::optional<s
   co_return co_await group_.replicas->put(context, prefix_ + name, body, options);
 }
 
+Task<void> confirm_protections(Context context, group::GroupInterface& group, std::string key) {
+  const auto refused = co_await group.apply(context, key, replica::ConfirmProtections(), {});
+  if (!refused && refused.error().code() != Code::precondition_failed) GODWIT_CO_CHECK(refused);
+  co_return Result<void>();
+}
+
+Task<void> RecordFolder::confirm(std::string name) const {
+  if (!group_.has_primary) co_return Result<void>();
+  co_return co_await confirm_protections(group_.operation_context(), *group_.replicas,
+                                         prefix_ + name);
+}
+
 Task<void> RecordFolder::update(std::string name, Edit edit, WriteParams options) {
   for (int attempt = 0; attempt < kMaxEditAttempts; ++attempt) {
     GODWIT_CO_TRY(Current current, co_await read(name));

@@ -17,6 +17,12 @@ using Fields = std::map<std::string, std::string>;
 /// Errors: corrupted.
 [[nodiscard]] Result<Fields> decode_fields(std::string_view text);
 
+/// Waits until no automatic failover can undo the protections that a read of `key` can show. A
+/// request calls this if it finds its own protection already made, because the client may be
+/// repeating an interrupted request. REQUIRES: `group` has a primary. Errors: those of a write.
+[[nodiscard]] Task<void> confirm_protections(Context context, group::GroupInterface& group,
+                                             std::string key);
+
 /// An in-memory copy of one folder of a group's system records, for settings that every request
 /// needs. A change through this object applies immediately. Other changes arrive as the
 /// response to a waiting request (group/record_journal.h). The copy follows the primary, not the
@@ -51,6 +57,8 @@ class RecordFolder {
   [[nodiscard]] Task<void> update(std::string name, Edit edit, WriteParams options = {});
   /// Reads one record now. Errors: those of the group's reads.
   [[nodiscard]] Task<void> reload(std::string name);
+  /// Calls `confirm_protections` for one record, if the group has a primary.
+  [[nodiscard]] Task<void> confirm(std::string name) const;
 
   /// Changes the copy, after the caller has changed the record.
   void set(const std::string& name, std::optional<std::string> value);

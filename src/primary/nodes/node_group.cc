@@ -25,6 +25,7 @@ WriteCall call_for(const std::string& key, const replica::Operation& operation,
   take(call.set_class);
   take(call.create_bucket);
   take(call.delete_bucket);
+  call.confirms_protections = replica::is_any<replica::ConfirmProtections>(operation);
   return call;
 }
 

@@ -46,6 +46,7 @@ replica::Operation operation_of(const WriteCall& call, transfer::PrefetchedBody&
   if (call.set_class) return *call.set_class;
   if (call.create_bucket) return *call.create_bucket;
   if (call.delete_bucket) return *call.delete_bucket;
+  if (call.confirms_protections) return replica::ConfirmProtections();
   return replica::Delete();
 }
 

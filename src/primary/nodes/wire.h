@@ -105,6 +105,7 @@ struct WriteCall {
   std::optional<replica::DeleteBucket> delete_bucket = {};
   std::optional<replica::SetLabel> set_label = {};
   std::optional<replica::SetClass> set_class = {};
+  bool confirms_protections = false;
 };
 
 struct ReadCall {

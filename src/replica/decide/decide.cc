@@ -255,12 +255,15 @@ Result<void> check_condition(const WriteParams& options, const OptionalRow& curr
 }
 
 Result<Receipt> decide(Draft& draft, const ClientWrite& write) {
-  GODWIT_CHECK(check_bucket(draft.rows, write.options));
+  // The bucket and the kind also determine what a refusal waits for.
   GODWIT_TRY(*draft.entry.mutable_bucket(), bucket_of(draft.rows, write));
   if (replica::is_protection(write.key) ||
-      is_any<replica::SetLock, replica::DeleteVersion, replica::CreateBucket,
-             replica::DeleteBucket>(write.operation))
+      is_any<replica::SetLock, replica::DeleteVersion, replica::CreateBucket, replica::DeleteBucket,
+             replica::ConfirmProtections>(write.operation))
     draft.entry.set_kind(format::Entry::PROTECTION);
+  GODWIT_CHECK(check_bucket(draft.rows, write.options));
+  if (is_any<replica::ConfirmProtections>(write.operation))
+    return fail(Code::precondition_failed, "the protections are unchanged");
   const replica::KeyKind& kind = replica::kind_of(write.key);
   if (kind.has_value_in_catalog) return change_internal(draft, write, format::RECORD);
   if (kind.is_part) return change_internal(draft, write, format::PART);

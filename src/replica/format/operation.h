@@ -72,8 +72,13 @@ struct DeleteBucket {
   bool must_lack_settings = false;
 };
 
+/// A protection that changes nothing. Like any refused protection, it is answered only once no
+/// automatic failover can undo the earlier protections of its key's bucket.
+/// Errors: always precondition_failed.
+struct ConfirmProtections {};
+
 using Operation = std::variant<Put, Delete, DeleteVersion, SetLock, SetLabel, SetClass,
-                               CreateBucket, DeleteBucket>;
+                               CreateBucket, DeleteBucket, ConfirmProtections>;
 
 /// Returns true if `operation` is one of `Kinds`.
 template <class... Kinds>

@@ -326,7 +326,26 @@ TEST_P(CopiedProtection, a_replayed_lock_is_not_lost_silently_in_the_next_failov
   EXPECT_TRUE(lock_of(version) == "ON/" || !keys_for_review().empty());
 }
 
-class RepeatedProtection : public ScriptedTest {};
+class RepeatedProtection : public ScriptedTest {
+ protected:
+  /// Restarts the primary during `request`, whose entry "b" cannot store.
+  void restart_during(Request request) {
+    ASSERT_TRUE(result_of(node("a").group->failover().pause_failover(context_)));
+    settle();
+    cluster_.set_stalled("b", true);
+    start(std::move(request));
+    wait(500ms);
+    run(cluster_.kill(node("a"), Crash::process));
+    finish();
+    run(cluster_.start(node("a")));
+    ASSERT_TRUE(until([this] { return node("a").group->is_serving(); }));
+  }
+  void expect_that_b_cannot_take_over() {
+    EXPECT_FALSE(state().member("b").is_in_sync()) << "b lacks the protection";
+    cluster_.set_stalled("b", false);
+    bring_back();
+  }
+};
 INSTANTIATE_TEST_SUITE_P(, RepeatedProtection,
                          testing::Values(Variant{.mode = Mode::async, .stores = 2}),
                          testing::PrintToStringParamName());
@@ -343,19 +362,66 @@ TEST_P(RepeatedProtection, is_acknowledged_only_once_no_failover_can_undo_the_fi
   bring_back();
 }
 
-TEST_P(RepeatedProtection, also_waits_for_a_first_attempt_before_a_restart_of_the_primary) {
+TEST_P(RepeatedProtection, waits_after_a_restart_if_the_bucket_exists) {
+  restart_during({Verb::create_bucket, "fresh"});
+  must({Verb::create_bucket, "fresh"});
+  expect_that_b_cannot_take_over();
+}
+
+TEST_P(RepeatedProtection, waits_after_a_restart_if_the_bucket_is_gone) {
+  restart_during({Verb::delete_bucket, "docs"});
+  EXPECT_EQ(send({Verb::delete_bucket, "docs"}).error, "NoSuchBucket");
+  expect_that_b_cannot_take_over();
+}
+
+TEST_P(RepeatedProtection, waits_after_a_restart_if_the_access_key_exists) {
+  const Request creation{.verb = Verb::create_key, .key = "app", .value = "a-long-secret"};
+  restart_during(creation);
+  EXPECT_EQ(send(creation).status, Status::refused);
+  expect_that_b_cannot_take_over();
+}
+
+TEST_P(RepeatedProtection, waits_after_a_restart_if_a_conditional_delete_finds_no_version) {
+  must({.verb = Verb::set_versioning, .bucket = "docs", .value = "Enabled"});
+  const std::string version = put("secret");
+  restart_during({Verb::remove_version, "docs", "k", version});
+  const test::S3Request removal{"DELETE", "/docs/k?versionId=" + version, "", {{"if-match", "*"}}};
+  EXPECT_EQ(send_unjudged(removal).status, 204);
+  expect_that_b_cannot_take_over();
+}
+
+TEST_P(RepeatedProtection, does_not_cost_a_healthy_target_its_standing_after_a_restart) {
   ASSERT_TRUE(result_of(node("a").group->failover().pause_failover(context_)));
   settle();
-  cluster_.set_stalled("b", true);
-  start({Verb::create_bucket, "fresh"});
-  wait(500ms);
   run(cluster_.kill(node("a"), Crash::process));
-  finish();
   run(cluster_.start(node("a")));
-  ASSERT_TRUE(until([this] { return node("a").group->is_serving(); }));
-  must({Verb::create_bucket, "fresh"});
-  EXPECT_FALSE(state().member("b").is_in_sync()) << "b lacks the bucket, and could take over";
-  cluster_.set_stalled("b", false);
+  start({Verb::create_bucket, "docs"});
+  EXPECT_FALSE(
+      until([this] { return state().epoch > 0 && !state().member("b").is_in_sync(); }, 10s));
+  EXPECT_EQ(finish().status, Status::ok);
+}
+
+class RepeatedCreation : public ScriptedTest {};
+INSTANTIATE_TEST_SUITE_P(, RepeatedCreation,
+                         testing::Values(Variant{
+                             .mode = Mode::async, .stores = 2, .is_location = true}),
+                         testing::PrintToStringParamName());
+
+// "b" is the primary of the home group, which has the names.
+TEST_P(RepeatedCreation, waits_after_a_restart_although_a_read_finds_the_bucket) {
+  const sim::Cluster::GroupRunner& home = node("b").home;
+  ASSERT_TRUE(result_of(home.group->failover().pause_failover(context_)));
+  settle();
+  cluster_.set_stalled("a", true);
+  start({Verb::create_bucket, "roaming-1"});
+  wait(700ms);
+  run(cluster_.kill(node("b"), Crash::process));
+  finish();
+  run(cluster_.start(node("b")));
+  ASSERT_TRUE(until([&] { return home.group->is_serving(); }));
+  EXPECT_EQ(send({Verb::create_bucket, "roaming-1"}, "b").status, Status::ok);
+  EXPECT_FALSE(home.state()->member("a").is_in_sync()) << "a lacks the bucket";
+  cluster_.set_stalled("a", false);
   bring_back();
 }
 
