@@ -102,6 +102,7 @@ std::string problem_in(const Plan& plan, const GroupStatus& status, const std::s
     if (status.primary != primary) return "another primary";
     if (status.primary_health != Health::healthy)
       return "an unhealthy primary: " + status.primary_error;
+    if (status.writes_paused_until) return "a pause of the writes";
   }
   for (const TargetStatus& target : status.targets) {
     if (target.health != Health::healthy)
