@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "sim/swarm/dice.h"
+#include "sim/swarm/inspection.h"
 #include "sim/swarm/operation.h"
 #include "sim/swarm/store_faults.h"
 #include "store/disk_reserve.h"
@@ -126,7 +127,14 @@ asio::awaitable<bool> BitRot::has_good_copy(const ListEntry& object) {
   if (plan_.has(Ingredient::refusals) && object.key.contains(kRefusedPrefix) &&
       RefusalRule::draw(plan_).calls == RefusalRule::Calls::reads)
     co_return false;
-  if (object.key.starts_with(kSpareKeys)) co_return co_await has_other_spare(object);
+  // A store discards a staged copy if it falls behind before it has applied the entry.
+  const auto is_recorded_twice = [this](const std::string& id) {
+    return id.empty() || count_recorded_copies(cluster_, id) >= 2;
+  };
+  if (object.key.starts_with(kSpareKeys)) {
+    if (!is_recorded_twice(object.key.substr(object.key.rfind('-') + 1))) co_return false;
+    co_return co_await has_other_spare(object);
+  }
   // A client's copy has the ETag of an older version, but is another body.
   const auto id_of = [](Result<ObjectInfo> stored) {
     return stored ? stored->metadata.user[kBodyMetadata] : "";
@@ -135,7 +143,7 @@ asio::awaitable<bool> BitRot::has_good_copy(const ListEntry& object) {
   for (const std::string& name : cluster_.options().stores) {
     if (name == victim_) continue;
     const Result<ObjectInfo> copy = co_await cluster_.store(name).head(context_, object.key);
-    if (copy && copy->etag == object.etag && id_of(copy) == id) co_return true;
+    if (copy && copy->etag == object.etag && id_of(copy) == id) co_return is_recorded_twice(id);
   }
   co_return false;
 }

@@ -67,6 +67,20 @@ asio::awaitable<std::vector<std::string>> needless_spares(Context context,
   co_return needless;
 }
 
+std::size_t count_recorded_copies(sim::Cluster& cluster, std::string_view id) {
+  const std::string key = 'l' + from_hex(id).value_or("");
+  std::size_t copies = 0;
+  for (const sim::Cluster::Node& node : cluster.nodes()) {
+    for (const auto& [directory, values] : node.engine.contents()) {
+      const auto value = values.find(key);
+      log::format::Location body;
+      if (value != values.end() && body.ParseFromString(std::string(value->second)))
+        copies += body.is_missing() ? 0U : 1U;
+    }
+  }
+  return copies;
+}
+
 asio::awaitable<std::multimap<std::string, std::string>> review_items_of(
     Context context, group::GroupInterface& group) {
   const auto* const routed = dynamic_cast<log::NodeGroup*>(&group);

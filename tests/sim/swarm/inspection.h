@@ -24,6 +24,8 @@ namespace godwit::swarm {
 /// review item in the catalog of `node`, nor the object of a key that the store may refuse.
 [[nodiscard]] asio::awaitable<std::vector<std::string>> needless_spares(
     Context context, const sim::Cluster::Node& node, Store& store);
+/// Returns the number of catalogs that record a copy of the body with the hexadecimal `id`.
+[[nodiscard]] std::size_t count_recorded_copies(sim::Cluster& cluster, std::string_view id);
 /// Returns the key and the MD5 of each review item with a body. REQUIRES: `group` has a primary.
 [[nodiscard]] asio::awaitable<std::multimap<std::string, std::string>> review_items_of(
     Context context, group::GroupInterface& group);
