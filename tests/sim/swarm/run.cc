@@ -135,7 +135,9 @@ std::string problem_in(const Plan& plan, const GroupStatus& status, const std::s
         refuses_reads(plan, failure.store))
       continue;
     if (failure.work.starts_with("install ") && failure.work.contains(kRefusedPrefix)) continue;
-    if (failure.work == "read objects" && failure.error.contains(kRefusedPrefix)) continue;
+    const bool reads_objects =
+        failure.work == "read objects" || failure.work.starts_with("apply the lifecycle rules");
+    if (reads_objects && failure.error.contains(kRefusedPrefix)) continue;
     if (failure.work.starts_with("move objects") && plan.has(Ingredient::refusals) &&
         failure.store.ends_with(RefusalRule::draw(plan).store))
       continue;
