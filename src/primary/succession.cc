@@ -207,6 +207,16 @@ Result<Succession> plan_failover(const Policy& policy, Stores all, const LostPri
   return plan;
 }
 
+Result<void> check_keeps_reads(const Policy& policy, Stores stores, std::uint64_t number) {
+  const auto has_joined = [number](const Candidate& store) {
+    return store.is_reached && store.complete.epoch.number >= number;
+  };
+  if (!policy.has_quorum() || can_commit(policy, stores, {}) ||
+      std::ranges::any_of(stores, has_joined))
+    return {};
+  return too_few_stores("no reachable store has caught up with the last primary");
+}
+
 Result<Succession> plan_appointed(const Policy& policy, Stores stores,
                                   const Appointment& appointment) {
   const Candidate& own = *find_store(stores, appointment.primary);

@@ -86,6 +86,13 @@ struct LostPrimary {
                                                const LostPrimary& lost, bool is_forced,
                                                const std::string& wanted = {});
 
+/// Checks an automatic failover away from the primary of the epoch `number`. That primary serves
+/// reads even without a commit, and so can show a write that only its own log has inherited.
+/// Errors: unavailable if the failover could undo such a write, and would restore only the reads.
+[[nodiscard]] Result<void> check_keeps_reads(const Policy& policy,
+                                             std::span<const Candidate> stores,
+                                             std::uint64_t number);
+
 /// A coordinator's record of a group of several nodes.
 struct Appointment {
   std::string primary;

@@ -431,6 +431,8 @@ Task<MoveReport> NodeSet::Moves::fail_over(const MoveOptions& options) {
   const bool is_forced = (!plan || is_unrecorded) && !options.automatic;
   if (is_forced) plan = plan_failover(policy, stores, lost, is_forced, options.to);
   GODWIT_CO_CHECK(plan);
+  if (options.automatic && !from_.inherits_commits)
+    GODWIT_CO_CHECK(check_keeps_reads(policy, stores, from_.log_epoch));
   // The primary may commit until the move, and may have dropped a target at its own coordinator.
   const bool is_unsure = policy.mode == Mode::async || !set_.roles_.is_shared();
   plan->is_proven &= !is_forced && !(policy.may_commit_alone() && is_unsure);

@@ -265,6 +265,29 @@ TEST_P(SlowWitness, the_lease_is_short_again_when_the_heartbeats_resume) {
   EXPECT_LE(time_to_write("b"), 8s);
 }
 
+class InheritedWrite : public MembersTest {};
+INSTANTIATE_TEST_SUITE_P(, InheritedWrite, Values(Variant{.stores = 2}), PrintToStringParamName());
+
+TEST_P(InheritedWrite, that_a_reader_has_seen_is_not_undone_by_the_return_of_the_former_primary) {
+  put("old");
+  settle();
+  cluster_.set_stalled("a", true);
+  start({Verb::put, "docs", "k", "", "only at b"});
+  wait(300ms);
+  kill("a", Crash::power);
+  finish();
+  cluster_.set_stalled("a", false);
+  ASSERT_TRUE(until([this] { return cluster_.primary() == "b" && node("b").group->is_serving(); }));
+  ASSERT_EQ(read(), "only at b");
+
+  kill("b", Crash::power);
+  restart("a");
+  EXPECT_THAT(hold_at("a"), HasSubstr("no reachable store has caught up with the last primary"));
+  restart("b");
+  bring_back();
+  EXPECT_EQ(read(), "only at b");
+}
+
 class InterruptedPut : public MembersTest {};
 INSTANTIATE_TEST_SUITE_P(, InterruptedPut, Values(Variant{.mode = Mode::sync}),
                          PrintToStringParamName());
