@@ -297,9 +297,12 @@ class Run {
 
   /// Reads the bodies that await review.
   asio::awaitable<void> read_archives() {
-    Cluster::Node& node = cluster_.node_of(cluster_.primary());
-    const auto items = co_await review_items_of(Context(*node.world), node.replicas());
-    for (const auto& [key, digest] : items) archived_.emplace(key, client_.content_of(digest));
+    for (const std::string& group : cluster_.groups()) {
+      Cluster::Node& node = cluster_.node_of(cluster_.primary(group));
+      const auto items =
+          co_await review_items_of(Context(*node.world), node.runner(group).replicas());
+      for (const auto& [key, digest] : items) archived_.emplace(key, client_.content_of(digest));
+    }
   }
 
   [[nodiscard]] bool is_archived(const Request& put) const {
