@@ -155,6 +155,10 @@ asio::awaitable<bool> BitRot::has_other_spare(const ListEntry& spare) {
     co_return false;
   // A mesh copies a completed upload as a whole, so the other stores' parts are no copy of it.
   if (!plan_.has_primary() && spare.key.contains(kSpareOfPart)) co_return false;
+  // Without copies, the parts of an older version are joined as a stream, unchecked like any copy
+  // within a store. The flip would then never end, and would outlast the store with the good copy.
+  if (spare.key.contains(kSpareOfPart) && plan_.has(Ingredient::no_copies) && plan_.loses_store())
+    co_return false;
   const auto has_same_body = [id = spare.key.substr(spare.key.rfind('-'))](const ListEntry& other) {
     return other.key.ends_with(id);
   };
