@@ -209,7 +209,7 @@ Result<Succession> plan_failover(const Policy& policy, Stores all, const LostPri
 
 Result<void> check_keeps_reads(const Policy& policy, Stores stores, std::uint64_t number) {
   const auto has_joined = [number](const Candidate& store) {
-    return store.is_reached && store.complete.epoch.number >= number;
+    return store.can_vouch() && store.complete.epoch.number >= number;
   };
   if (!policy.has_quorum() || can_commit(policy, stores, {}) ||
       std::ranges::any_of(stores, has_joined))
