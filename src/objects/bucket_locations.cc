@@ -209,7 +209,7 @@ S3Task<void> Buckets::create(const std::string& name, const RequestId& request_i
     const S3Result<Bucket> found = co_await find(name, request_id);
     if (!found && found.error().code != kNoSuchBucket) GODWIT_CO_CHECK(found);
     if (!found || (created && pointer_of(name) != request.pointer)) co_return lost_race(name);
-  } else if (home_ != nullptr) {
+  } else if (home_ != nullptr && !config_.buckets.contains(name)) {
     GODWIT_CO_CHECK(co_await home_->confirm(name));
   }
   const std::string actual = location_of(name).group;

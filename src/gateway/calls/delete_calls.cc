@@ -71,8 +71,10 @@ S3Task<VersionId> remove_object(const Call& call, const Bucket& bucket, const De
   object.bypasses_governance = co_await bypasses_governance(call, deletion.key);
   if (deletion.etag || deletion.size || deletion.modified) {
     GODWIT_CO_TRY(const bool exists, co_await apply_conditions(context, deletion, object, options));
-    if (!exists && !object.version_id.empty() && bucket.has_primary)
-      GODWIT_CO_CHECK(co_await confirm_protections(context, *bucket.group, object.key));
+    if (!exists && !object.version_id.empty() && bucket.has_primary) {
+      const WriteParams in_bucket{.bucket = bucket.name, .incarnation = bucket.incarnation};
+      GODWIT_CO_CHECK(co_await confirm_protections(context, *bucket.group, object.key, in_bucket));
+    }
     if (!exists) co_return VersionId();
   }
   GODWIT_CO_TRY(const Receipt receipt, co_await object.remove(context, options));

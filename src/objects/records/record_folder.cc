@@ -184,8 +184,9 @@ Task<Receipt> RecordFolder::write(const std::string& name, const std::optional<s
   co_return co_await group_.replicas->put(context, prefix_ + name, body, options);
 }
 
-Task<void> confirm_protections(Context context, group::GroupInterface& group, std::string key) {
-  const auto refused = co_await group.apply(context, key, replica::ConfirmProtections(), {});
+Task<void> confirm_protections(Context context, group::GroupInterface& group, std::string key,
+                               WriteParams options) {
+  const auto refused = co_await group.apply(context, key, replica::ConfirmProtections(), options);
   if (!refused && refused.error().code() != Code::precondition_failed) GODWIT_CO_CHECK(refused);
   co_return Result<void>();
 }

@@ -21,7 +21,7 @@ using Fields = std::map<std::string, std::string>;
 /// request calls this if it finds its own protection already made, because the client may be
 /// repeating an interrupted request. REQUIRES: `group` has a primary. Errors: those of a write.
 [[nodiscard]] Task<void> confirm_protections(Context context, group::GroupInterface& group,
-                                             std::string key);
+                                             std::string key, WriteParams options = {});
 
 /// An in-memory copy of one folder of a group's system records, for settings that every request
 /// needs. A change through this object applies immediately. Other changes arrive as the

@@ -327,6 +327,10 @@ Task<Receipt> PrimaryGroup::apply(const Context& context, const std::string& key
   const MonoTime begun = world_.mono_now();
   GODWIT_CO_CHECK(check_write(key, options));
   if (is_part_of_completion(key, operation)) co_return Receipt();
+  // In the other modes, a visible protection is safe, and the answer must not need a target.
+  if (is_any<replica::ConfirmProtections>(operation) && stores_->policy().mode != Mode::async)
+    co_return fail(
+        Error(Code::precondition_failed, "the protections are safe").with(Outcome::not_applied));
   if (must_refresh(key, true)) {
     Result<void> fresh = co_await refresh(context, key);
     // Whether a bucket exists, and is empty, depends on all its keys.

@@ -279,6 +279,7 @@ TEST_P(InheritedWrite, that_a_reader_has_seen_is_not_undone_by_the_return_of_the
   cluster_.set_stalled("a", false);
   ASSERT_TRUE(until([this] { return cluster_.primary() == "b" && node("b").group->is_serving(); }));
   ASSERT_EQ(read(), "only at b");
+  EXPECT_EQ(send({Verb::delete_bucket, "absent"}).error, "NoSuchBucket") << "needs no target";
 
   kill("b", Crash::power);
   restart("a");

@@ -390,6 +390,21 @@ TEST_P(RepeatedProtection, waits_after_a_restart_if_a_conditional_delete_finds_n
   expect_that_b_cannot_take_over();
 }
 
+TEST_P(RepeatedProtection, waits_for_a_concurrent_delete_if_a_conditional_one_finds_no_version) {
+  must({.verb = Verb::set_versioning, .bucket = "docs", .value = "Enabled"});
+  const std::string version = put("secret");
+  settle();
+  cluster_.set_stalled("b", true);
+  start({Verb::remove_version, "docs", "k", version});
+  wait(500ms);
+  const test::S3Request removal{"DELETE", "/docs/k?versionId=" + version, "", {{"if-match", "*"}}};
+  EXPECT_EQ(send_unjudged(removal).status, 204);
+  EXPECT_FALSE(state().member("b").is_in_sync()) << "b has the version, and could take over";
+  finish();
+  cluster_.set_stalled("b", false);
+  bring_back();
+}
+
 TEST_P(RepeatedProtection, does_not_cost_a_healthy_target_its_standing_after_a_restart) {
   ASSERT_TRUE(result_of(node("a").group->failover().pause_failover(context_)));
   settle();
