@@ -175,13 +175,14 @@ Task<void> Bodies::visit_spares(const Context& context, const std::string& first
       std::max(first.substr(0, kSpareStemSize), spare_stem({first_known_run_, 0}, 0));
   const auto listing = store_.list({.prefix = std::string(kSpareKeys),
                                     .start_after = before,
-                                    .end_before = spare_stem(run_, 0),
+                                    .end_before = spare_stem(run_, spares_),
                                     .has_plain_names = true});
 
   while (true) {
     GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(context));
     if (page.empty()) co_return Result<void>();
     for (const ListEntry& entry : page) {
+      if (unrecorded_.contains(entry.key)) continue;
       const std::string id = id_in(entry.key);
       GODWIT_CO_CHECK(co_await visit(entry.key, id));
     }
