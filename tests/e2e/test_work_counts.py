@@ -8,6 +8,7 @@ import collections
 import os
 import re
 import subprocess
+import time
 
 import pytest
 
@@ -38,8 +39,15 @@ def enable_versioning(s3):
     s3.put_bucket_versioning(Bucket="bucket", VersioningConfiguration={"Status": "Enabled"})
 
 
+def is_quiet(trace):
+    size = trace.stat().st_size
+    time.sleep(0.2)  # The installer starts its work within 150 ms.
+    return trace.stat().st_size == size
+
+
 def calls_of(trace, request):
     """Calls `request` for each key, and returns an undisturbed request's system calls by name."""
+    eventually(lambda: is_quiet(trace))  # The installs of earlier writes could outlast all requests.
     start = trace.stat().st_size
     for key in KEYS:
         request(key)
