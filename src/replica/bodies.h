@@ -88,7 +88,7 @@ class Bodies {
   using SpareVisitor = std::function<Task<void>(const std::string& name, const std::string& id)>;
   /// Hides the spares of the runs before `generation` from `visit_spares`, so that none is deleted.
   void ignore_runs_before(std::uint64_t generation) { first_known_run_ = generation; }
-  /// Visits the earlier processes' spares from the name `first` on, oldest first.
+  /// Visits the spares from the name `first` on, oldest first, except the unrecorded ones.
   [[nodiscard]] Task<void> visit_spares(const Context& context, const std::string& first,
                                         const SpareVisitor& visit);
   /// Returns true if the store still has the whole spare of `body`.

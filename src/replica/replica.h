@@ -119,8 +119,8 @@ class Replica {
   void postpone_scan();
   /// Records a complete scan that has begun at `begun`, and deletes the needless spares.
   [[nodiscard]] Task<void> finish_scan(const Context& context, MonoTime begun);
-  /// Deletes the earlier processes' spares that the catalog does not know, from the name `first`
-  /// on. A crash between a release and its delete leaves such a spare.
+  /// Deletes the spares that the catalog does not know, from the name `first` on. A crash between a
+  /// release and its delete leaves such a spare, and so does the restore of a snapshot.
   [[nodiscard]] Task<void> sweep_spares(const Context& context, const std::string& first = {});
 
   [[nodiscard]] Catalog& catalog() { return catalog_; }
