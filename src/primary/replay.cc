@@ -24,6 +24,10 @@ Write write_in(const Row& row) {
   return {row.original_time() > 0 ? row.original_time() : row.time(), !row.has_body()};
 }
 
+std::uint64_t lock_time(const Row& version) {
+  return std::max(version.retention_time(), version.hold_time());
+}
+
 /// Returns true if the clocks of two writers are too inexact to show that `put` follows `removal`.
 bool may_precede(const Row& put, const Row& removal) {
   return HybridTime{write_in(put).time}.wall() <
@@ -94,6 +98,26 @@ Result<void> decide_replay(Draft& draft, const RowKey& key, bool may_replay) {
   return {};
 }
 
+/// Tightens the parts of the lock of `version` that the diverged log has set, and that no earlier
+/// replay has covered. A client may have released any other part since the failover.
+void replay_lock(Draft& draft, Row version, const Row& diverged) {
+  format::Position& replayed = *version.mutable_replayed_lock();
+  std::uint64_t known = diverged.diverged_at().time();
+  if (from_message(replayed).epoch == from_message(diverged.changed_at()).epoch)
+    known = std::max(known, replayed.time());
+  if (lock_time(diverged) <= known) return;
+  replayed = diverged.changed_at();
+  replayed.set_time(lock_time(diverged));
+  ObjectLock news = lock_of(diverged.attributes());
+  if (diverged.retention_time() <= known) news.retention = {};
+  if (diverged.hold_time() <= known) news.legal_hold.reset();
+  if (news.retention.until > draft.now) version.set_retention_time(draft.time().value);
+  if (news.legal_hold.value_or(false)) version.set_hold_time(draft.time().value);
+  const ObjectLock own = lock_of(version.attributes());
+  set_lock(*version.mutable_attributes(), replica::tightened_lock(own, news, draft.now));
+  draft.put(std::move(version));
+}
+
 enum class Arrival : std::uint8_t { arrived, awaited, lost };
 
 Task<Arrival> arrival_of(const Context& context, Replica& primary, const Row& item) {
@@ -130,9 +154,10 @@ OptionalRow set_aside(const Row& row, const Divergence& divergence) {
   if (is_void || !is_write) return std::nullopt;
   // A moved row keeps the body's time, so an older body predates the diverged log.
   if (row.time() <= divergence.common.time()) {
-    if (!is_protection(row) || row.lock_time() <= divergence.common.time()) return std::nullopt;
+    if (!is_protection(row) || lock_time(row) <= divergence.common.time()) return std::nullopt;
     Row locked = row;
     *locked.mutable_diverged_at() = to_message(divergence.common.end());
+    locked.mutable_diverged_at()->set_time(divergence.common.time());
     return locked;
   }
   Row item = review_item(row);
@@ -173,8 +198,7 @@ Result<void> tighten(Draft& draft, const Row& protection, bool is_unused,
     if (record.value() != own->value()) draft.put(std::move(record));
     return {};
   }
-  const ObjectLock lock = lock_of(protection.attributes());
-  if (replica::check_removable(lock, {}, draft.now)) return {};
+  if (replica::check_removable(lock_of(protection.attributes()), {}, draft.now)) return {};
   const std::string& id = protection.attributes().version_id();
   GODWIT_TRY(OptionalRow version, draft.rows.find({.key = key}));
   if (!version || version->attributes().version_id() != id) {
@@ -183,19 +207,11 @@ Result<void> tighten(Draft& draft, const Row& protection, bool is_unused,
   if (!version) {
     Row item = review_item(protection);
     item.set_original_time(protection.time());
+    item.mutable_diverged_at()->clear_time();  // Any current version supersedes the item.
     if (is_unused) draft.put(std::move(item));
     return {};
   }
-  format::Position& replayed = *version->mutable_replayed_lock();
-  if (from_message(replayed).epoch == from_message(protection.changed_at()).epoch &&
-      replayed.time() >= protection.lock_time())
-    return {};
-  replayed = protection.changed_at();
-  replayed.set_time(protection.lock_time());
-  version->set_lock_time(draft.time().value);
-  const ObjectLock own = lock_of(version->attributes());
-  set_lock(*version->mutable_attributes(), replica::tightened_lock(own, lock, draft.now));
-  draft.put(*std::move(version));
+  replay_lock(draft, *std::move(version), protection);
   return {};
 }
 

@@ -557,9 +557,9 @@ TEST(SetAside, replays_no_lock_that_a_diverged_write_has_only_moved) {
   row.set_time(1);
   row.mutable_body()->set_id("id");
   row.mutable_attributes()->set_legal_hold(true);
-  row.set_lock_time(5);
+  row.set_hold_time(5);
   EXPECT_FALSE(set_aside(row, divergence));
-  row.set_lock_time(6);
+  row.set_hold_time(6);
   EXPECT_TRUE(set_aside(row, divergence));
 }
 
@@ -573,7 +573,7 @@ TEST_F(Group, a_returning_store_restores_its_legal_hold_or_else_the_locked_versi
     for (const char* const key : {"k1", "k2"}) {
       GODWIT_TRY(OptionalRow row, draft.rows.find({.key = key}));
       row->mutable_attributes()->set_legal_hold(true);
-      row->set_lock_time(draft.time().value);
+      row->set_hold_time(draft.time().value);
       draft.put(*row);
     }
     return {};
@@ -598,6 +598,7 @@ TEST_F(Group, a_hold_that_two_stores_hand_over_stays_released) {
   };
   format::Row diverged = find();
   diverged.mutable_attributes()->set_legal_hold(true);
+  diverged.set_hold_time(1);
   const auto hand_over = [&] {
     finish(set->local().keep_for_review(context, diverged)).value();
     sleep(1s);
@@ -611,7 +612,9 @@ TEST_F(Group, a_hold_that_two_stores_hand_over_stays_released) {
     return {};
   })));
   EXPECT_FALSE(hand_over());
-  diverged.set_lock_time(diverged.lock_time() + 1);
+  diverged.set_retention_time(2);
+  EXPECT_FALSE(hand_over()) << "a change of the retention says nothing about the hold";
+  diverged.set_hold_time(3);
   EXPECT_TRUE(hand_over()) << "a later change of the diverged log is news";
 }
 

@@ -142,7 +142,8 @@ Result<OptionalRow> KeyHistory::change_lock(const replica::SetLock& request) {
   GODWIT_TRY(const ObjectLock lock, changed_lock(lock_of(attributes), request, draft_.now));
   set_lock(attributes, lock);
   attributes.set_is_versioned(true);
-  version->set_lock_time(draft_.time().value);
+  if (request.retention) version->set_retention_time(draft_.time().value);
+  if (request.legal_hold) version->set_hold_time(draft_.time().value);
   draft_.put(*version);
   return version;
 }
