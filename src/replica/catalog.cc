@@ -438,8 +438,10 @@ asio::awaitable<void> Catalog::run_shared(World& world) {
   shared_ended_.notify_all();
 }
 
-Task<void> Catalog::prefetch(const Context& context, std::span<const RowKey> rows) {
+Task<void> Catalog::prefetch(const Context& context, std::span<const RowKey> rows,
+                             std::span<const std::string> bodies) {
   std::vector<std::string> keys;
+  for (const std::string& id : bodies) keys.push_back(kLocations + id);
   for (const RowKey& row : rows) keys.push_back(key_of(row));
   std::erase_if(keys,
                 [this](const std::string& key) { return database_.get_cached(key).has_value(); });

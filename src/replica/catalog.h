@@ -125,8 +125,9 @@ class Catalog {
 
   /// Returns true if each read costs a round trip, and no crash undoes a change.
   [[nodiscard]] bool is_remote() const { return database_.is_remote(); }
-  /// Brings `rows` into the cache of a remote catalog, with one round trip.
-  [[nodiscard]] Task<void> prefetch(const Context& context, std::span<const RowKey> rows);
+  /// Brings `rows` and the locations of `bodies` into a remote catalog's cache, in one round trip.
+  [[nodiscard]] Task<void> prefetch(const Context& context, std::span<const RowKey> rows,
+                                    std::span<const std::string> bodies = {});
 
   [[nodiscard]] Task<OptionalRow> find(const Context& context, const RowKey& key);
   /// Returns up to `max_rows` rows of a table whose names have `prefix` and follow `start_after`.

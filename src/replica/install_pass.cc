@@ -18,6 +18,8 @@ using format::Location;
 
 constexpr Duration kMinRefusalPause = std::chrono::seconds(10);
 constexpr Duration kMaxRefusalPause = std::chrono::minutes(10);
+/// Installs end one by one, so they would rarely share a commit of a remote catalog by chance.
+constexpr Duration kRemoteSaveInterval = std::chrono::milliseconds(50);
 /// After this many failed passes in a row, any error of a working store counts as a refusal.
 /// Writers and initial syncs wait for that verdict.
 constexpr std::uint32_t kAttemptsBeforeRefusal = 4;
@@ -305,6 +307,9 @@ class Installer::Pass {
   /// and leaves it to the catalog which of the spares are deleted.
   Task<void> save(std::span<const Location> forgotten = {}) {
     for (Location& body : state_.bodies) body.set_is_pending(!is_settled());
+    const bool has_room = installer_.active_ < installer_.options_.max_concurrent_keys;
+    if (saved_ && parts_.catalog.is_remote() && has_room)
+      saved_ = co_await context_.sleep(until_next(context_.world(), kRemoteSaveInterval));
     if (saved_) saved_ = co_await parts_.catalog.relocate(context_, state_.bodies, forgotten);
     for (const Location& body : std::exchange(released_, {})) {
       if (body.has_spare_object()) parts_.bodies.discard(body.spare_object());

@@ -9,6 +9,7 @@ struct Sequencer::Write {
   const Context& context;
   const Decision& decision;
   std::vector<StagedBody> bodies = {};
+  bool awaits_commit = false;
   HybridTime time = {};
   WallTime now = {};
   Result<format::Entry> entry = {};
@@ -91,7 +92,7 @@ asio::awaitable<void> Sequencer::enqueue(Write& write) {
 
 Task<void> Sequencer::write(const Context& context, Decision decision,
                             std::vector<StagedBody> bodies) {
-  Write write{context, decision, std::move(bodies)};
+  Write write{context, decision, std::move(bodies), /*awaits_commit=*/true};
   co_await enqueue(write);
   write.bodies.clear();
   const bool is_appended = write.entry && write.entry->has_position();
@@ -116,10 +117,13 @@ Task<void> Sequencer::drain(const Context& context) {
 /// Decides and appends all queued writes, with at most one job on the blocking pool.
 asio::awaitable<void> Sequencer::decide_queued() {
   is_deciding_ = true;
-  // Under load, the entries wait for the next segment anyway, and can share one read meanwhile.
-  constexpr Duration kGatherTime = std::chrono::milliseconds(4);
-  if (parts_.catalog.is_remote() && parts_.journal.unapplied() > 0)
-    std::ignore = co_await world_.sleep_until(world_.mono_now() + kGatherTime, CancelToken());
+  const Context unlimited(world_);
+  // Under load, the writes that arrive during one commit share a read, a segment and a transaction.
+  constexpr Duration kMaxGatherTime = std::chrono::milliseconds(25);
+  const auto is_idle = [this] { return parts_.journal.unapplied() == 0; };
+  if (parts_.catalog.is_remote() && !is_idle() && queued_.front()->awaits_commit)
+    std::ignore =
+        co_await parts_.journal.wait_until(unlimited.with_timeout(kMaxGatherTime), is_idle);
   Position last{epoch_.value_or(Epoch()), parts_.journal.received().end().index};
   if (std::exchange(tail_epoch_, last.epoch) != last.epoch) tail_.clear();
   const std::uint64_t applied = parts_.journal.applied().end().index;
@@ -138,17 +142,18 @@ asio::awaitable<void> Sequencer::decide_queued() {
     }
   }
   std::span<Write* const> undecided = writes;
-  const Context unlimited(world_);
-  if (parts_.catalog.is_remote() && writes.size() > 1) {
+  if (parts_.catalog.is_remote()) {
     std::vector<RowKey> rows;
+    std::vector<std::string> bodies;  // for the entries' transaction
     for (const Write* const write : writes) {
       for (const StagedBody& body : write->bodies) {
+        bodies.push_back(body.body.id());
         rows.push_back({.key = body.location.key()});
         if (options_.keeps_tombstones) rows.push_back({format::DELETED, body.location.key()});
       }
     }
     // After an error, each decision fails on its own.
-    std::ignore = co_await parts_.catalog.prefetch(unlimited, rows);
+    std::ignore = co_await parts_.catalog.prefetch(unlimited, rows, bodies);
   }
   std::ignore = co_await parts_.catalog.read(unlimited, [&](const CatalogRows& stored) {
     decide(stored, undecided, last);
