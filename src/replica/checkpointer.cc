@@ -265,14 +265,14 @@ Task<void> Checkpointer::finish(const Context& context, Attempt attempt, Remains
   if (attempt.keeps_fallback) manifest.set_log_size(manifest.log_size() + newest_.log_size());
   GODWIT_CO_CHECK(co_await parts_.run.end_checkpoint(context, manifest));
   fallback_.reset();
-  newest_ = manifest;
+  const Place previous = from_message(std::exchange(newest_, manifest).place());
   inherited_ = {};
   covered_ = attempt.covered;
   GODWIT_CO_CHECK(co_await parts_.catalog.set_checkpoint(context, manifest));
   has_lost_objects_ &= remains == Remains::deleted;
   if (remains == Remains::kept) co_return Result<void>();
 
-  const auto collected = co_await collect(context, parts_.objects, manifest, unfinished_);
+  const auto collected = co_await collect(context, parts_.objects, manifest, unfinished_, previous);
   if (collected) fallback_ = *collected;
   retry_pause_ =
       collected ? Duration() : std::clamp(2 * retry_pause_, kFirstRetry, kRenewalInterval);

@@ -76,6 +76,17 @@ std::unexpected<Error> not_mounted(const Store& store) {
                      "with a new data_dir"));
 }
 
+/// Calls Run::is_intact, which can wait for a write. Fails as soon as a write is overdue.
+Task<bool> check_run(Context context, Run& run, Duration patience) {
+  while (!run.is_hung(patience)) {
+    const MonoTime overdue = run.overdue_at(patience);
+    const Context limited = context.with_deadline(overdue);
+    Result<bool> is_intact = co_await run.is_intact(limited, Run::Check::routine);
+    if (is_intact || context.world().mono_now() < overdue) co_return is_intact;
+  }
+  co_return fail(Code::timed_out, "the store does not complete its writes");
+}
+
 /// Makes the capabilities of a service reliable. Its driver assumes that the service has
 /// conditional writes, and tests that assumption with the first such write.
 Task<void> try_conditions(const Context& context, Store& store) {
@@ -339,16 +350,14 @@ Task<void> Replica::check_store(const Context& context, Duration timeout) {
   is_suspect_ = false;
   // Giving up a target costs less than a failover.
   const Duration patience = sequencer_->is_leading() ? timeout : timeout / 2;
-  if (run_->is_hung(patience))
-    co_return fail(Code::timed_out, "the store does not complete its writes");
   // Only a segment can distinguish a slow upload from a store whose writes hang.
-  if (uploads_ > 0 && resources_.others != nullptr && world_.mono_now() >= next_probe_) {
+  if (uploads_ > 0 && resources_.others != nullptr && world_.mono_now() >= next_probe_ &&
+      !run_->is_hung(patience)) {
     next_probe_ = world_.mono_now() + timeout;
     GODWIT_CO_CHECK(journal_->note({}));
   }
-  // A hung read must not hide that a write is overdue.
-  const Context limited = context.with_timeout(run_->is_hung({}) ? patience : timeout);
-  GODWIT_CO_TRY(const bool is_intact, co_await run_->is_intact(limited, Run::Check::routine));
+  GODWIT_CO_TRY(const bool is_intact,
+                co_await check_run(context.with_timeout(timeout), *run_, patience));
   has_lost_log_ |= !is_intact || checkpointer_->has_lost_objects();
   if (has_lost_log_) GODWIT_CO_CHECK(co_await rewrite_log(context));
   if (const Error* const fault = journal_->fault())
@@ -607,6 +616,8 @@ Task<void> Replica::close(const Context& context) {
     resources_.failures.report({"write a checkpoint", resources_.store.identity().url},
                                co_await checkpointer_->write_if_due(
                                    context, {.segments = 8, .bytes = kMiB, .entries = 16}));
+    if (has_lost_log_ || checkpointer_->has_lost_objects())
+      finished = co_await rewrite_log(context);
   }
   stop_.cancel();
   co_await resign();

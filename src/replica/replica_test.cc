@@ -309,6 +309,42 @@ TEST_F(ReplicaTest, a_log_that_is_behind_its_catalog_is_written_anew) {
   EXPECT_EQ(finish(start().read({.key = "k"})), "a");
 }
 
+TEST_F(ReplicaTest, a_check_fails_as_soon_as_a_write_is_overdue) {
+  Node& node = start();
+  node.store.conditions.slow_prefix = kSegmentKeys;
+  node.store.conditions.put_delay = 20s;
+  ASSERT_TRUE(node.replica->journal().note({}));
+  ASSERT_TRUE(finish(context.sleep(4s)));
+  const MonoTime begun = world.mono_now();
+  EXPECT_FALSE(finish(node.replica->check_store(context, 5s)));
+  EXPECT_LT(world.mono_now() - begun, 2s);
+}
+
+TEST_F(ReplicaTest, a_log_with_a_gap_between_two_checks_is_written_anew) {
+  options.segments_per_checkpoint = 100;
+  Node& first = start();
+  ASSERT_TRUE(finish(first.replica->check_store(context, 5s)));
+  write(first, "k1", Verb::put, "a");
+  ASSERT_TRUE(finish(remove_one(context, *store, objects(kSegmentKeys).rbegin()->first)));
+  write(first, "k2", Verb::put, "b");
+  for (const Duration pause : {30s, 300s}) {
+    ASSERT_TRUE(finish(context.sleep(pause)));
+    ASSERT_TRUE(finish(first.replica->check_store(context, 5s)));
+  }
+  EXPECT_TRUE(first.replica->is_scan_due());
+}
+
+TEST_F(ReplicaTest, a_checkpoint_does_not_hide_a_gap) {
+  Node& first = start();
+  ASSERT_TRUE(finish(first.replica->check_store(context, 5s)));
+  write(first, "k", Verb::put, "a");
+  ASSERT_TRUE(finish(remove_one(context, *store, objects(kSegmentKeys).rbegin()->first)));
+  for (int i = 0; i < 5; ++i) write(first, "k", Verb::put, "b");
+  ASSERT_TRUE(finish(context.sleep(1s)));
+  ASSERT_TRUE(finish(first.replica->check_store(context, 5s)));
+  EXPECT_TRUE(first.replica->is_scan_due());
+}
+
 TEST_F(ReplicaTest, a_deleted_log_is_written_anew_from_the_catalog_and_else_fails_closed) {
   const auto delete_log = [this] {
     for (const std::string_view folder : {kSegmentKeys, kCheckpointKeys}) {

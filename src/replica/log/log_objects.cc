@@ -29,6 +29,14 @@ Fencing best_fencing(const Capabilities& store) {
 
 LogObjects::LogObjects(Store& store, Fencing fencing) : store_(store), fencing_(fencing) {}
 
+bool has_segments(std::span<const ListedObject> listed, Place after, const Place& last) {
+  after = std::clamp(after, {last.run, 0}, last);
+  const auto end_of = [&listed](const Place& place) {
+    return std::ranges::upper_bound(listed, place, {}, &ListedObject::place);
+  };
+  return std::cmp_equal(end_of(last) - end_of(after), last.number - after.number);
+}
+
 Task<std::vector<ListedObject>> LogObjects::list(const Context& context, std::string_view folder,
                                                  const Place& first) {
   const std::string name = name_of(first);

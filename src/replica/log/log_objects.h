@@ -37,6 +37,11 @@ struct ListedObject {
   WallTime modified{};  ///< by the store's clock
 };
 
+/// Returns true if `listed` has an object for each segment of the run of `last` that follows
+/// `after`, up to `last`. REQUIRES: `listed` is in order; no object has several segments.
+[[nodiscard]] bool has_segments(std::span<const ListedObject> listed, Place after,
+                                const Place& last);
+
 /// Reads and writes the objects of one store's log. The store must list what it has written.
 /// Errors of all calls: the store's. Thread safety: engine executor only.
 class LogObjects {

@@ -152,6 +152,7 @@ Run::Run(const Context& background, LogObjects& objects, RunId id, const Tail& t
       predecessor_(tail.end),
       checkpoint_(from_message(tail.checkpoint.place())),
       last_attempt_{id, 0},
+      last_listed_{id, 0},
       checked_at_(checked_at),
       appends_(background.world().executor()) {}
 
@@ -160,14 +161,14 @@ const Error* Run::fault() const {
   return !batches_.empty() && batches_.front().failure ? &*batches_.front().failure : nullptr;
 }
 
-bool Run::is_hung(Duration patience) const {
+MonoTime Run::overdue_at(Duration patience) const {
   constexpr Bytes kMinBytesPerSecond = 128 * kKiB;
-  if (batches_.empty() || batches_.front().progress == Progress::queued) return false;
+  if (batches_.empty() || batches_.front().progress == Progress::queued) return kNoDeadline;
   for (const Batch& batch : batches_) {
     if (batch.progress == Progress::sent)
       patience += Duration(std::chrono::seconds(1)) * batch.size / kMinBytesPerSecond;
   }
-  return background_.world().mono_now() - batches_.front().sent_at > patience;
+  return batches_.front().sent_at + patience;
 }
 
 void Run::notify() {
@@ -176,7 +177,12 @@ void Run::notify() {
 }
 
 void Run::set_lazy(bool is_lazy) {
-  if (std::exchange(is_lazy_, is_lazy && !objects_.has_files()) && !is_lazy_) send_batches();
+  if (std::exchange(is_lazy_, is_lazy && !objects_.has_files()) && !is_lazy_) send_at_once();
+}
+
+void Run::send_at_once() {
+  for (Batch& batch : batches_) batch.due = {};
+  send_batches();
 }
 
 Result<void> Run::admit() const {
@@ -224,24 +230,24 @@ Result<Run::Batch*> Run::batch_with_room(Bytes size) {
     format::Segment& segment = batches_.emplace_back().segment;
     *segment.mutable_place() = to_message({id_, durable_ + batches_.size()});
     const MonoTime now = background_.world().mono_now();
-    const MonoTime due = batches_.back().due =
-        is_lazy_ ? std::max(now + kLazyLinger, last_sent_at_ + kLazyInterval) : now + kLinger;
-    if (is_lazy_ || (batches_.size() > 1 && !objects_.has_files())) appends_.spawn(send_at(due));
+    MonoTime& due = batches_.back().due;
+    if (batches_.size() > 1 && !objects_.has_files()) due = now + kLinger;
+    if (is_lazy_) due = std::max(now + kLazyLinger, last_sent_at_ + kLazyInterval);
+    if (due > now) appends_.spawn(send_at(due));
     if (segment.place().number() == 1) *segment.mutable_predecessor() = to_message(predecessor_);
   }
   batches_.back().size += size;
   return &batches_.back();
 }
 
-/// Sends each batch that is full or has lingered. The oldest batch lingers only in a lazy run.
+/// Sends each batch that is full or has lingered. A lone writer's batch lingers only in a lazy run.
 void Run::send_batches() {
   const MonoTime now = background_.world().mono_now();
   const std::size_t in_flight = objects_.has_files() ? 1 : kMaxSegmentsInFlight;
   for (std::size_t i = 0; i < std::min(batches_.size(), in_flight) && !error_; ++i) {
     Batch& batch = batches_[i];
     const bool is_full = i + 1 < batches_.size();
-    const bool lingers = (i > 0 || is_lazy_) && !is_full && now < batch.due;
-    if (batch.progress != Progress::queued || lingers) continue;
+    if (batch.progress != Progress::queued || (!is_full && now < batch.due)) continue;
     batch.progress = Progress::sent;
     last_sent_at_ = now;
     appends_.spawn(append(batch));
@@ -249,8 +255,8 @@ void Run::send_batches() {
 }
 
 asio::awaitable<void> Run::send_at(MonoTime due) {
-  std::ignore = co_await background_.world().sleep_until(due, closing_.token());
-  send_batches();
+  const Result<void> slept = co_await background_.world().sleep_until(due, closing_.token());
+  slept ? send_batches() : send_at_once();
 }
 
 asio::awaitable<void> Run::append(Batch& batch) {
@@ -335,8 +341,20 @@ Task<void> Run::look_for_newer_run(const Context& context) {
   co_return error_ ? fail(*error_) : Result<void>();
 }
 
+/// Looks for the segments that the checks have skipped. A snapshot from between two checks lacks
+/// only some of those.
+Task<bool> Run::has_no_gap(const Context& context) {
+  const Place known = std::max(last_listed_, checkpoint_);
+  const Place last = last_skipped_;
+  if (last <= known) co_return true;
+  GODWIT_CO_TRY(const auto listed, co_await objects_.list(context, kSegmentKeys, known.next()));
+  if (!has_segments(listed, known, last)) co_return false;
+  last_listed_ = last;
+  co_return true;
+}
+
 // Any segment after the checkpoint reveals an emptied store, and the one from the previous check
-// reveals a restore. A service bills each request, so a routine check skips what these imply.
+// reveals most restores. A service bills each request, so a routine check skips what these imply.
 Task<bool> Run::is_intact(const Context& context, Check check) {
   GODWIT_CO_CHECK(co_await check_tenure(context));
   const MonoTime now = context.world().mono_now();
@@ -345,9 +363,15 @@ Task<bool> Run::is_intact(const Context& context, Check check) {
   const bool is_brief = check == Check::routine && !objects_.has_files() &&
                         extents[0].holder > checkpoint && now < next_full_check_;
   const bool is_writing = now - last_sent_at_ < kInstallCheckLifetime;
+  if (!objects_.has_files() && extents[1].holder.number > extents[0].holder.number + 1)
+    last_skipped_ = {id_, extents[1].holder.number - 1};
   bool exists = true;
   if (!is_brief) {
     GODWIT_CO_TRY(exists, co_await objects_.exists(context, manifest_key(checkpoint)));
+    // The collector finds the gaps before a checkpoint, without a further listing.
+    if (exists && check == Check::routine && now >= next_full_check_) {
+      GODWIT_CO_TRY(exists, co_await has_no_gap(context));
+    }
     next_full_check_ = exists ? now + kFullCheckInterval : now;
   }
   const bool needs_last = extents[0] != extents[1] && !(is_brief && is_writing);
@@ -357,11 +381,12 @@ Task<bool> Run::is_intact(const Context& context, Check check) {
     GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, objects_.store(), key));
     exists = object && object->size >= extent.size;
   }
-  if (!std::exchange(has_lost_file_, false) && (exists || checkpoint != checkpoint_)) {
+  if (!has_lost_file_ && (exists || checkpoint != checkpoint_)) {
     last_seen_ = extents.back();
     co_return true;
   }
   GODWIT_CO_CHECK(co_await look_for_newer_run(context));
+  has_lost_file_ = false;
   co_return false;
 }
 

@@ -82,9 +82,12 @@ class Run {
   /// Returns the error that has ended or stalled the run, or null.
   [[nodiscard]] const Error* fault() const;
 
-  /// Returns true if the oldest segment has been in flight for `patience`, and for the time that a
-  /// slow link needs for the segments' bytes.
-  [[nodiscard]] bool is_hung(Duration patience) const;
+  /// Returns when the oldest segment will have been in flight for `patience`, and for the time that
+  /// a slow link needs for the segments' bytes. Returns kNoDeadline if no segment is in flight.
+  [[nodiscard]] MonoTime overdue_at(Duration patience) const;
+  [[nodiscard]] bool is_hung(Duration patience) const {
+    return background_.world().mono_now() >= overdue_at(patience);
+  }
 
   // A checkpoint takes `begin_checkpoint`, `write_layer` and `end_checkpoint`, while appends
   // continue. Errors of both calls: those of `wait`, and of `write_manifest`.
@@ -99,7 +102,7 @@ class Run {
   /// before each request that destroys an object. Errors: as for `wait`.
   [[nodiscard]] Task<void> check_tenure(const Context& context);
 
-  /// At a hosted store, a routine check looks for the checkpoint only every five minutes.
+  /// At a hosted store, a routine check looks for the checkpoint and for gaps every five minutes.
   enum class Check : std::uint8_t { full, routine };
   /// Returns false if the store has been emptied or restored since the last call, so that its log
   /// needs a full checkpoint. Errors: as for `check_tenure`.
@@ -137,11 +140,13 @@ class Run {
   [[nodiscard]] Result<Batch*> batch_with_room(Bytes size);
   [[nodiscard]] Task<void> append_empty_segment(const Context& context);
   void send_batches();
+  void send_at_once();
   [[nodiscard]] asio::awaitable<void> send_at(MonoTime due);
   [[nodiscard]] asio::awaitable<void> append(Batch& batch);
   [[nodiscard]] Task<void> send(Batch& batch, const Place& place, std::string_view bytes);
   [[nodiscard]] bool fits_last_file(Bytes size) const;
   [[nodiscard]] Task<bool> has_witness(const Context& context);
+  [[nodiscard]] Task<bool> has_no_gap(const Context& context);
   [[nodiscard]] Task<void> begin(const Context& context);
   [[nodiscard]] Task<void> confirm_tenure(const Context& context);
   [[nodiscard]] Task<void> look_for_newer_run(const Context& context);
@@ -160,6 +165,8 @@ class Run {
   Extent last_written_;         ///< ends with the last durable segment
   Extent last_seen_;            ///< `last_written_` at the previous `is_intact`
   bool has_lost_file_ = false;  ///< an append has found its file gone or shortened since then
+  Place last_skipped_;          ///< the last segment that `is_intact` has passed over
+  Place last_listed_;           ///< the end of the segments that `has_no_gap` has found
   MonoTime checked_at_;         ///< when the last check began that found no newer run
   std::deque<Batch> batches_;   ///< the segments after `durable_`
   std::uint64_t durable_ = 0;

@@ -232,6 +232,18 @@ TEST_P(StoredLog, opens_without_a_wait_after_a_close) {
   EXPECT_LT(site_.world.mono_now() - before, 1s);
 }
 
+TEST_P(StoredLog, a_close_writes_a_segment_that_still_lingers) {
+  Process& process = site_.open();
+  process.store.conditions.max_delay = 1ms;
+  for (const char* const key : {"a", "b"}) {
+    format::Entry entry;
+    entry.add_rows()->set_key(key);
+    ASSERT_TRUE(process.run->add(std::move(entry), {}));
+  }
+  ASSERT_TRUE(site_.finish(process.run->close()));
+  EXPECT_THAT(site_.open().keys, ElementsAre("a", "b"));
+}
+
 TEST_P(StoredLog, concurrent_entries_share_a_segment_up_to_its_size) {
   Process& process = site_.open();
   EXPECT_EQ(write_at_once(process, 100, 0), 2);
