@@ -115,7 +115,8 @@ asio::awaitable<void> Member::run(Context context) {
     if (!context.check() || (sequel_ == Sequel::leave && !is_open_)) break;
     if (!until_sequel.check()) continue;
     if (checked && was_open) latency_ = world_.mono_now() - begun;
-    if (!checked && failed_checks_ == 0) failing_since_ = begun;
+    if (!checked && failed_checks_ == 0)
+      failing_since_ = was_open ? std::min(begun, replica_->run().overdue_at({})) : begun;
     failed_checks_ = checked ? 0 : failed_checks_ + 1;
     const bool has_returned = checked && (!was_open || !last_check_);
     last_check_ = std::move(checked);
@@ -145,6 +146,7 @@ asio::awaitable<void> Member::wait_for_next_check(const Context& context) {
   if (!last_check_) pause = check_interval_ ? *check_interval_ / 4 : kRetryInterval;
   while (co_await is_due_.wait(context, world_.mono_now() + pause)) {
     if (std::exchange(is_check_wanted_, false) || !may_skip()) break;
+    pause = *check_interval_ / 4;  // Asking `may_skip` is free.
   }
 }
 

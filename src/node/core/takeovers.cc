@@ -17,7 +17,12 @@ asio::awaitable<void> Takeovers::stop() {
 }
 
 asio::awaitable<void> Takeovers::watch(log::ReplicaSet& stores, Context background) {
-  while (co_await background.sleep(log::kHeartbeatInterval)) std::ignore = offer_shard(stores);
+  while (co_await background.sleep(log::kHeartbeatInterval)) {
+    // A target is otherwise checked rarely, although the primary's commits may wait for that store.
+    for (log::Member* const store : stores.members())
+      store->set_check_interval(config_.failover.check_interval);
+    std::ignore = offer_shard(stores);
+  }
 }
 
 /// Returns true while another node may accept the offer.
