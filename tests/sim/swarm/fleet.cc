@@ -132,7 +132,7 @@ class Fleet::OwnedShard {
     setup.local_stores[machine_.region] = reach_store();
     GODWIT_CO_TRY(group_, co_await sim::open_group(context_, std::move(setup)));
     group_->objects().events().subscribe([this](const Event& event) {
-      if (event.type == EventType::primary_moved) fleet_.has_failed_over_ = true;
+      if (event.type == EventType::failover_triggered) fleet_.has_failed_over_ = true;
     });
     GODWIT_CO_CHECK(open_gateway(tunnels));
     is_open_ = true;

@@ -239,12 +239,13 @@ class OwnersRun {
     call.details = fmt::format("{}: {}", machine.name, response.summary());
     const std::string error = response.error_code();
     const bool is_ok = response.is_complete && response.status < 300 && error.empty();
+    const bool is_paused = call.is_write() && error == "AccessDenied" && fleet_.has_failed_over();
     if (is_ok && !call.is_write()) call.value = response.body;
     if (is_ok || (!call.is_write() && error == "NoSuchKey")) {
       call.status = Call::Status::ok;
     } else if (call.expected && (error == "PreconditionFailed" || error == "NoSuchKey")) {
       call.status = Call::Status::condition_failed;
-    } else if (response.status / 100 == 4 && response.status != 409) {
+    } else if (response.status / 100 == 4 && response.status != 409 && !is_paused) {
       violate("a valid request is refused", key + ": " + call.to_string() + response.body);
     }
     if (story_.tells_everything())

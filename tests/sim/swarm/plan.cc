@@ -449,11 +449,18 @@ Plan draw_local_targets(std::uint64_t seed, const Ingredients& required) {
   return plan;
 }
 
+/// Returns the ingredient that selects the kind of a run which requires none.
 Ingredient draw_shape(std::uint64_t seed) {
+  using enum Ingredient;
+  constexpr std::array kOnePercent{lost_disks,     lost_disks,     lost_disks,
+                                   second_writer,  second_writer,  owners,
+                                   folder_deleted, store_restored, machine_restored};
+  if (const std::size_t rare = Dice(seed, "rare shape").below(100); rare < kOnePercent.size())
+    return kOnePercent.at(rare);
   const std::size_t percentile = Dice(seed, "shape").below(100);
-  if (percentile < 55) return Ingredient::nodes;
-  if (percentile < 77) return Ingredient::local_targets;
-  return percentile < 92 ? Ingredient::no_primary : Ingredient::one_store;
+  if (percentile < 55) return nodes;
+  if (percentile < 77) return local_targets;
+  return percentile < 92 ? no_primary : one_store;
 }
 
 /// Returns true if `required` names that shape, or names no shape and a fault of a single node.
