@@ -109,14 +109,15 @@ asio::awaitable<void> Member::run(Context context) {
   while (context.check()) {
     const MonoTime begun = world_.mono_now();
     const bool was_open = is_open_ && !sequel_;
+    // The checks of a hung store pass until its segment is overdue, and then count as failed too.
+    if (failed_checks_ == 0 && (!was_open || replica_->run().overdue_at({}) > failing_since_))
+      failing_since_ = begun;
     check_ = CancelSource(context.cancel());
     const Context until_sequel = context.with_cancel(check_.token());
     Result<void> checked = co_await check(until_sequel);
     if (!context.check() || (sequel_ == Sequel::leave && !is_open_)) break;
     if (!until_sequel.check()) continue;
     if (checked && was_open) latency_ = world_.mono_now() - begun;
-    if (!checked && failed_checks_ == 0)
-      failing_since_ = was_open ? std::min(begun, replica_->run().overdue_at({})) : begun;
     failed_checks_ = checked ? 0 : failed_checks_ + 1;
     const bool has_returned = checked && (!was_open || !last_check_);
     last_check_ = std::move(checked);
@@ -140,7 +141,8 @@ asio::awaitable<void> Member::wait_for_next_check(const Context& context) {
   const MonoTime regular = world_.mono_now() + options_.check_interval;
   const auto may_skip = [&] {
     return check_interval_ && is_available() && !store().capabilities().no_late_writes &&
-           world_.mono_now() < regular && !replica_->needs_check() && !options_.take_suspicion();
+           world_.mono_now() < regular && !replica_->needs_check() &&
+           !(replica_->sequencer().is_leading() && options_.take_suspicion());
   };
   Duration pause = check_interval_.value_or(options_.check_interval);
   if (!last_check_) pause = check_interval_ ? *check_interval_ / 4 : kRetryInterval;

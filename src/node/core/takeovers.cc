@@ -28,7 +28,11 @@ asio::awaitable<void> Takeovers::watch(log::ReplicaSet& stores, Context backgrou
 /// Returns true while another node may accept the offer.
 bool Takeovers::offer_shard(log::ReplicaSet& stores) const {
   const auto is_down = [this](const log::Member* store) {
-    return store->is_down_for(config_.failover.detection_window);
+    // A target's writes are overdue early, which should not move the node's other shards yet.
+    const bool is_slow = store->fault() != nullptr && store->fault()->code() == Code::timed_out &&
+                         store->is_open() && !store->replica()->sequencer().is_leading();
+    const Duration window = config_.failover.detection_window;
+    return store->is_down_for(is_slow ? std::max(window, config_.health_check_timeout) : window);
   };
   return hosting_.offer_shard(config_.name, std::ranges::any_of(stores.members(), is_down));
 }
