@@ -109,6 +109,21 @@ TEST_F(Group, a_target_leaves_only_once_another_one_holds_its_commits) {
   EXPECT_EQ(read({.key = "k"}), "at a and c");
 }
 
+TEST_F(Group, an_adopted_object_that_a_snapshot_brings_back_replaces_no_later_write) {
+  plant("a", "k", "adopted");
+  start({"a", "b"});
+  sleep(1min);
+  ASSERT_TRUE(finish(put("k", "later")));
+  sleep(1s);
+  const std::string last_segment = objects("a", kSegmentKeys).rbegin()->first;
+  ASSERT_TRUE(finish(remove_one(context, store("a"), last_segment)));
+  plant("a", "k", "adopted");
+  EXPECT_EQ(read({.key = "k"}), "later");
+  sleep(1min);
+  EXPECT_THAT(objects("a"), ElementsAre(Pair("k", "later")));
+  EXPECT_THAT(review(), ElementsAre(Pair("k", "adopted")));
+}
+
 TEST_F(Group, an_emptied_target_is_refilled) {
   start({"a", "b"});
   ASSERT_TRUE(finish(put("k", "kept")));

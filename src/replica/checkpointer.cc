@@ -89,7 +89,8 @@ asio::awaitable<void> Checkpointer::run(Context context) {
 
 /// A checkpoint ends the checks of the earlier segments, and so would hide a restore of the store.
 Task<void> Checkpointer::check_log(const Context& context) {
-  GODWIT_CO_TRY(const bool is_intact, co_await parts_.run.is_intact(context));
+  GODWIT_CO_TRY(const bool is_intact,
+                co_await parts_.run.is_intact(context, Run::Check::before_checkpoint));
   if (is_intact) co_return Result<void>();
   has_lost_objects_ = true;
   co_return fail(Code::corrupted, "the store has lost a part of its log");
@@ -265,14 +266,16 @@ Task<void> Checkpointer::finish(const Context& context, Attempt attempt, Remains
   if (attempt.keeps_fallback) manifest.set_log_size(manifest.log_size() + newest_.log_size());
   GODWIT_CO_CHECK(co_await parts_.run.end_checkpoint(context, manifest));
   fallback_.reset();
-  const Place previous = from_message(std::exchange(newest_, manifest).place());
+  newest_ = manifest;
+  if (remains == Remains::kept) gapless_until_ = from_message(manifest.place());
   inherited_ = {};
   covered_ = attempt.covered;
   GODWIT_CO_CHECK(co_await parts_.catalog.set_checkpoint(context, manifest));
   has_lost_objects_ &= remains == Remains::deleted;
   if (remains == Remains::kept) co_return Result<void>();
 
-  const auto collected = co_await collect(context, parts_.objects, manifest, unfinished_, previous);
+  const auto collected =
+      co_await collect(context, parts_.objects, manifest, unfinished_, &gapless_until_);
   if (collected) fallback_ = *collected;
   retry_pause_ =
       collected ? Duration() : std::clamp(2 * retry_pause_, kFirstRetry, kRenewalInterval);

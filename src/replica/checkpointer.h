@@ -83,6 +83,7 @@ class Checkpointer {
   format::Manifest newest_;
   std::optional<format::Manifest> fallback_;  ///< according to the last collection
   std::optional<Place> unfinished_;           ///< the full layer that is being written
+  Place gapless_until_;                       ///< The collector has seen the segments up to here.
   /// What has changed after the beginning of each recent checkpoint, and before the next.
   std::map<Place, ChangedKeys> changes_;
   Journal::Growth inherited_;  ///< by earlier processes since their last checkpoint

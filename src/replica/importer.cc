@@ -261,7 +261,8 @@ Task<ExternalChange> Importer::review(const Context& context, const Finding& fin
     // Whoever can write the store must not be able to forge the content of an encrypted object.
     const bool is_forged = finding.row && finding.row->attributes().user_metadata().contains(
                                               transfer::kEnvelopeMetadata);
-    is_archived = (finding.is_uninstalled && !is_unadopted) || is_stray || is_forged;
+    is_archived =
+        (finding.is_uninstalled && !is_unadopted) || is_stray || is_forged || finding.is_restored;
   }
   bool is_outdated = false;
   GODWIT_CO_CHECK(co_await write(context, [&](Draft& draft) -> Result<void> {

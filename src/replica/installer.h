@@ -35,6 +35,7 @@ struct Finding {
   bool has_spare = false;       ///< The store still has the body of `row`.
   bool is_missing = false;      ///< The store has never had that body.
   bool is_held = false;         ///< An earlier review has left the delete to an operator.
+  bool is_restored = false;     ///< A snapshot may have brought the object back.
 };
 
 /// Returns true if a retry of the request is unlikely to succeed soon.

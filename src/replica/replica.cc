@@ -189,14 +189,11 @@ Task<void> Replica::assemble(const Context& context, const OpenedLog& log) {
       is_rewritten ? kInstallerHandoverTime + window : late_time(world_, log.tail, window);
   // A directory shows the last changes of a killed process before those are durable.
   if (is_rewritten || !log.tail.is_closed()) GODWIT_CO_CHECK(co_await store.flush(context));
-  const auto review = [this](const Context& caller, const Finding& finding) {
-    return importer_->review(caller, finding);
-  };
   bodies_.emplace(world_, store, objects_, catalog_, run_->id());
   bodies_->ignore_runs_before(log.remainder.notes.first_known_run());
   installer_.emplace(world_,
-                     Installer::Parts{store, *run_, catalog_, *bodies_, resources_.failures, review,
-                                      resources_.others},
+                     Installer::Parts{store, *run_, catalog_, *bodies_, resources_.failures,
+                                      std::bind_front(&Replica::review, this), resources_.others},
                      options_.installer, world_.mono_now() + late);
   stager_.emplace(world_, Stager::Parts{store, *run_, catalog_, *bodies_, *installer_},
                   options_.max_inline_size);
@@ -239,6 +236,8 @@ Task<void> Replica::start(const Context& context, const OpenedLog& log, bool has
     GODWIT_CO_CHECK(co_await rewrite_log(context));
   } else if (!has_marker) {
     GODWIT_CO_CHECK(co_await write_marker(context, resources_.store, marker_));
+  } else if (journal_->notes().is_restored() && resources_.others != nullptr) {
+    GODWIT_CO_CHECK(co_await suspect_spares(context));
   }
   loops_.spawn(journal_->run(background_));
   resources_.failures.report({"keep a reserve", resources_.store.identity().url},
@@ -289,8 +288,34 @@ asio::awaitable<void> Replica::finish_adoption(Context context) {
   }
 }
 
+/// An adopted object has no body ID, and so returns from a snapshot like another program's write.
+/// Such an object must not replace the later version that the other stores have.
+Task<ExternalChange> Replica::review(const Context& context, Finding finding) {
+  if (finding.object && resources_.others != nullptr && !options_.installer.has_other_writers &&
+      sequencer_->is_leading() && !importer_->is_adopting()) {
+    if (!journal_->notes().is_restored()) {
+      GODWIT_CO_TRY(const bool is_intact, co_await run_->is_intact(context));
+      has_lost_log_ |= !is_intact || checkpointer_->has_lost_objects();
+    }
+    finding.is_restored = has_lost_log_ || journal_->notes().is_restored();
+    is_suspect_ |= has_lost_log_;
+  }
+  co_return co_await importer_->review(context, finding);
+}
+
+Result<void> Replica::note_restore() {
+  GODWIT_CHECK(request_scan());
+  format::Notes change;
+  change.set_is_restored(true);
+  GODWIT_CHECK(journal_->note(change));
+  return {};
+}
+
 Task<void> Replica::rewrite_log(const Context& context) {
-  GODWIT_CO_CHECK(request_scan());
+  // A snapshot has a marker, unlike a store that a tool has emptied or mirrored.
+  GODWIT_CO_TRY(const bool has_marker,
+                co_await objects_.exists(context, std::string(replica::kMarkerKey)));
+  GODWIT_CO_CHECK(has_marker ? note_restore() : request_scan());
   GODWIT_CO_CHECK(co_await checkpointer_->rewrite_log(context));
   GODWIT_CO_CHECK(co_await write_marker(context, resources_.store, marker_));
   if (resources_.others != nullptr) GODWIT_CO_CHECK(co_await suspect_spares(context));
@@ -326,6 +351,7 @@ Task<void> Replica::finish_scan(const Context& context, MonoTime begun) {
   GODWIT_CO_CHECK(co_await sweep_spares(context));
   format::Notes change;
   change.set_needs_scan(false);
+  change.set_is_restored(false);
   if (begun >= strays_until_) GODWIT_CO_CHECK(journal_->note(change));
   co_return Result<void>();
 }
@@ -616,8 +642,6 @@ Task<void> Replica::close(const Context& context) {
     resources_.failures.report({"write a checkpoint", resources_.store.identity().url},
                                co_await checkpointer_->write_if_due(
                                    context, {.segments = 8, .bytes = kMiB, .entries = 16}));
-    if (has_lost_log_ || checkpointer_->has_lost_objects())
-      finished = co_await rewrite_log(context);
   }
   stop_.cancel();
   co_await resign();
@@ -628,6 +652,7 @@ Task<void> Replica::close(const Context& context) {
   const bool is_tidy =
       late > Duration() ? catalog_.is_remote() : bodies_->next_deletion() == kNoDeadline;
   if (!is_tidy) std::ignore = request_scan();  // `close` returns any error.
+  if (has_lost_log_ || checkpointer_->has_lost_objects()) std::ignore = note_restore();
   const WallTime late_until = late > Duration() ? world_.wall_now() + late : WallTime();
   const Result<void> closed = co_await run_->close(late_until);
   co_return finished ? closed : finished;

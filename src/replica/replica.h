@@ -146,6 +146,8 @@ class Replica {
   [[nodiscard]] Task<void> assemble(const Context& context, const OpenedLog& log);
   [[nodiscard]] Task<void> rewrite_log(const Context& context);
   [[nodiscard]] Result<void> request_scan();
+  [[nodiscard]] Result<void> note_restore();
+  [[nodiscard]] Task<ExternalChange> review(const Context& context, Finding finding);
   [[nodiscard]] Task<void> suspect_spares(const Context& context);
   [[nodiscard]] Task<void> find_new_spares(const Context& context, const std::string& first);
   [[nodiscard]] asio::awaitable<void> discard_late_spares(std::string first);

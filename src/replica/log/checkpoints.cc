@@ -142,7 +142,7 @@ Task<void> write_manifest(const Context& context, LogObjects& objects,
 Task<std::optional<format::Manifest>> collect(const Context& context, LogObjects& objects,
                                               const format::Manifest& newest,
                                               std::optional<Place> unfinished,
-                                              std::optional<Place> previous) {
+                                              Place* gapless_until) {
   const Place own = from_message(newest.place());
   GODWIT_CO_TRY(const auto checkpoints, co_await objects.list(context, kCheckpointKeys));
   const auto written = std::ranges::find(checkpoints, manifest_key(own), &ListedObject::key);
@@ -170,8 +170,11 @@ Task<std::optional<format::Manifest>> collect(const Context& context, LogObjects
   }
   GODWIT_CO_TRY(first_kept, co_await objects.find_holder(context, first_kept));
   GODWIT_CO_TRY(const auto segments, co_await objects.list(context, kSegmentKeys));
-  if (previous && !objects.has_files() && !has_segments(segments, *previous, own))
-    co_return fail(Code::not_found, "the store has lost a part of its log");
+  if (gapless_until != nullptr && !objects.has_files()) {
+    if (!has_segments(segments, *gapless_until, own))
+      co_return fail(Code::not_found, "the store has lost a part of its log");
+    *gapless_until = own;
+  }
   for (const ListedObject& object : segments) {
     const bool may_be_recent_seal =
         object.place.run != own.run && object.modified + kSealLifetime > written->modified;

@@ -45,12 +45,12 @@ using BlockSink = std::function<Task<void>(format::Block)>;
 
 /// Deletes the checkpoints and segments that neither `newest` nor its fallback needs, and returns
 /// that fallback. Keeps the layer `unfinished`. Errors: not_found if the store has lost a part of
-/// `newest`, or a segment since the checkpoint `previous`; the store's.
+/// `newest`, or a segment after `gapless_until`, which otherwise advances; the store's.
 /// REQUIRES: `newest` is from the last Run::end_checkpoint.
 [[nodiscard]] Task<std::optional<format::Manifest>> collect(const Context& context,
                                                             LogObjects& objects,
                                                             const format::Manifest& newest,
                                                             std::optional<Place> unfinished = {},
-                                                            std::optional<Place> previous = {});
+                                                            Place* gapless_until = nullptr);
 
 }  // namespace godwit::log

@@ -368,8 +368,7 @@ Task<bool> Run::is_intact(const Context& context, Check check) {
   bool exists = true;
   if (!is_brief) {
     GODWIT_CO_TRY(exists, co_await objects_.exists(context, manifest_key(checkpoint)));
-    // The collector finds the gaps before a checkpoint, without a further listing.
-    if (exists && check == Check::routine && now >= next_full_check_) {
+    if (exists && (check == Check::full || (check == Check::routine && now >= next_full_check_))) {
       GODWIT_CO_TRY(exists, co_await has_no_gap(context));
     }
     next_full_check_ = exists ? now + kFullCheckInterval : now;

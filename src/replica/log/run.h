@@ -102,8 +102,11 @@ class Run {
   /// before each request that destroys an object. Errors: as for `wait`.
   [[nodiscard]] Task<void> check_tenure(const Context& context);
 
-  /// At a hosted store, a routine check looks for the checkpoint and for gaps every five minutes.
-  enum class Check : std::uint8_t { full, routine };
+  enum class Check : std::uint8_t {
+    full,
+    before_checkpoint,  ///< Leaves the gaps to `collect`, which lists the segments anyway.
+    routine  ///< At a hosted store, looks for the checkpoint and for gaps only every five minutes.
+  };
   /// Returns false if the store has been emptied or restored since the last call, so that its log
   /// needs a full checkpoint. Errors: as for `check_tenure`.
   [[nodiscard]] Task<bool> is_intact(const Context& context, Check check = Check::full);
