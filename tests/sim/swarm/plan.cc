@@ -185,6 +185,8 @@ void prepare_amnesia(Plan& plan) {
     drawn.erase(direct_reader);  // the status cannot know of the fault at once
     drawn.erase(locations);      // the fault strikes one group
   }
+  // A vendor needs side objects for such values, whose loss is lasting damage (see the limits).
+  if (drawn.contains(folder_deleted) && drawn.contains(vendors)) drawn.erase(hostile_values);
   if (is_restored) drawn.erase(direct_writer);  // an older object could be another program's write
   if (drawn.contains(machine_restored)) drawn.erase(takeover);  // the catalogs are elsewhere
   if (!drawn.contains(folder_deleted) && !drawn.contains(store_restored))
