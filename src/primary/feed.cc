@@ -158,8 +158,10 @@ void Feed::report_news() {
   changed_.notify_all();
 }
 
-void Feed::update(std::uint64_t commit, bool is_awaited) {
+void Feed::update(std::uint64_t commit, bool is_awaited,
+                  const std::vector<std::uint64_t>& abandoned) {
   if (std::exchange(commit_, commit) != commit) report_news();
+  if (std::exchange(abandoned_, abandoned) != abandoned) report_news();
   if (!std::exchange(is_awaited_, is_awaited) && is_awaited) {
     news_due_ = world_.mono_now();
     changed_.notify_all();
@@ -415,7 +417,8 @@ Append Feed::next_message() {
                  .is_awaited = is_awaited_,
                  .adopted = adopted_,
                  .next_ticket = next_ticket_,
-                 .live_tickets = {tickets_.begin(), tickets_.end()}};
+                 .live_tickets = {tickets_.begin(), tickets_.end()},
+                 .abandoned = abandoned_};
   for (const auto& [bucket, wants] : wants_) message.goals[bucket] = wants.goal;
   news_due_ = kNoDeadline;
   if (!jump_.empty()) {

@@ -43,8 +43,8 @@ class Feed {
   /// Queues an entry of the primary, with the inline `bodies` and the target's copies of the
   /// others.
   void ship(const format::Entry& entry, std::span<StagedBody> bodies);
-  /// Takes notice of the commit index and of the target's state. See Append for `is_awaited`.
-  void update(std::uint64_t commit, bool is_awaited);
+  /// Takes notice of the commit index and of the target's state. See Append for the arguments.
+  void update(std::uint64_t commit, bool is_awaited, const std::vector<std::uint64_t>& abandoned);
 
   /// Writes a body at the target before the entry exists, and returns its handle for
   /// StagedBody::copies, which must not outlive the feed. Gives up once `is_futile`
@@ -186,6 +186,7 @@ class Feed {
   FollowerState state_;
   std::uint64_t last_index_;
   std::uint64_t commit_ = 0;
+  std::vector<std::uint64_t> abandoned_;
   bool is_awaited_ = false;
   std::uint64_t adopted_ = 0;
   std::uint64_t received_index_ = 0;

@@ -462,6 +462,10 @@ bool Follower::gives_up(const format::Row& row, const Error& error) {
   }
   if (++failures < max_attempts) return false;
   if (is_committed(row)) return true;
+  // No client relies on the copies of a failed write, which must not block all later commits.
+  if (journal().bodies().awaits(row.body().id()) &&
+      std::ranges::contains(latest_.abandoned, journal().bodies().origin_of(row.body().id()).index))
+    return true;
   ++failed_bodies_;  // With `degrade`, the primary then commits without this target.
   parts_.on_change();
   return false;

@@ -107,6 +107,12 @@ std::size_t count_holders(const Need& need, const StagedBody& body) {
   });
 }
 
+Task<void> check_permit(World& world, WritePermit& permit) {
+  GODWIT_CO_CHECK(co_await permit.ensure(kSuspicion));
+  if (world.mono_now() < permit.deadline()) co_return Result<void>();
+  co_return fail(Error(Code::unavailable, "the request has expired").with(Outcome::not_applied));
+}
+
 }  // namespace
 
 Result<void> end_write_pause(Draft& draft) {
@@ -223,9 +229,11 @@ void Leader::update() {
   if (is_alone() || stop_.token().cancelled() || std::exchange(is_updating_, true)) return;
   // A target may serve reads, so it must not get ahead of the primary's catalog.
   const auto update_feeds = [this] {
+    const std::uint64_t commit = last_visible().index;
+    std::erase_if(abandoned_, [commit](std::uint64_t index) { return index <= commit; });
     for (Feed& feed : feeds_)
-      feed.update(last_visible().index,
-                  waiters_ > 0 || !settings_.empty() || voters_.counts_on(feed));
+      feed.update(commit, waiters_ > 0 || !settings_.empty() || voters_.counts_on(feed),
+                  abandoned_);
   };
   update_feeds();
   for (Feed& feed : feeds_) {
@@ -479,12 +487,8 @@ Task<std::uint64_t> Leader::commit_write(const Context& context, Decision decisi
                                          std::vector<StagedBody>& bodies, Mode mode) {
   Result<void> admitted = co_await wait_for_targets(context, mode);
   // Entries are decided in the order of their arrival, so no later write can overtake this one.
-  if (WritePermit* const permit = context.permit(); permit != nullptr && admitted) {
-    admitted = co_await permit->ensure(kSuspicion);
-    if (admitted && world_.mono_now() >= permit->deadline())
-      admitted =
-          fail(Error(Code::unavailable, "the request has expired").with(Outcome::not_applied));
-  }
+  if (admitted && context.permit() != nullptr)
+    admitted = co_await check_permit(world_, *context.permit());
   std::uint64_t index = 0;
   bool is_protection = false;
   bool is_refused = false;
@@ -513,6 +517,10 @@ Task<std::uint64_t> Leader::commit_write(const Context& context, Decision decisi
       counted.count == 0 ? context : context.with_timeout(voters_.timeout_of(counted));
   Result<void> written = admitted;
   if (admitted) written = co_await replica().write(limited, decide, std::exchange(bodies, {}));
+  if (!written && written.error().outcome() == Outcome::unknown && !is_alone()) {
+    abandoned_.push_back(index);
+    update();
+  }
   if (!written && context.check() && !limited.check()) {
     co_return fail(Error(Code::timed_out, "too few targets have acknowledged the log in time")
                        .with(written.error().outcome()));

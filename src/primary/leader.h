@@ -162,6 +162,7 @@ class Leader {
   std::map<std::uint64_t, MonoTime> settings_;
   /// By bucket: the last protection for which `protect` has not succeeded.
   std::map<std::string, std::uint64_t> unprotected_;
+  std::vector<std::uint64_t> abandoned_;  ///< see Append
   bool is_held_ = false;
   std::size_t writing_ = 0;  ///< see `count_write`
   std::size_t waiters_ = 0;  ///< for targets that no commit waits for

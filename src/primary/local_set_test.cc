@@ -63,6 +63,28 @@ TEST_F(Group, a_body_that_the_successor_refuses_to_read_stalls_the_writes_only_b
   view("c").conditions = {};
 }
 
+TEST_F(Group, a_failed_write_whose_body_no_target_can_fetch_does_not_block_the_later_ones) {
+  start({"a", "b"});
+  sleep(5s);
+  view("a").conditions.denied_key = "k";
+  const auto leader = finish(set->leader(context)).value();
+  transfer::PrefetchedBody bytes{.begun = kLarge + "only at a", .is_whole = true};
+  const std::string key = "k";
+  const Metadata none;
+  std::vector<StagedBody> bodies;
+  bodies.push_back(finish(leader->stage(context, key, none, bytes, Mode::async)).value());
+  format::Row row;
+  *row.mutable_body() = bodies.front().body;
+  const auto decision = [&](Draft& draft) -> Result<void> {
+    GODWIT_TRY(KeyHistory history, KeyHistory::load(draft, key));
+    GODWIT_CHECK(history.put(row));
+    return {};
+  };
+  ASSERT_FALSE(finish(leader->write(context, decision, bodies, policy.mode)));
+  sleep(5s);
+  EXPECT_TRUE(finish(put("j", "next")));
+}
+
 TEST_F(Group, an_incomplete_new_target_does_not_prevent_a_failover) {
   start({"a", "b"});
   ASSERT_TRUE(finish(put("k", kLarge + "old")));

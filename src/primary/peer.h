@@ -62,6 +62,7 @@ struct Append {
   /// The staged bodies with a lower ticket are needless, except those in `live_tickets`.
   std::uint64_t next_ticket = 0;
   std::vector<std::uint64_t> live_tickets = {};
+  std::vector<std::uint64_t> abandoned = {};  ///< uncommitted entries whose writes have failed
 };
 
 /// A body that a target takes before the entry exists.
