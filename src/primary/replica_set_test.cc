@@ -618,6 +618,27 @@ TEST_F(Group, a_hold_that_two_stores_hand_over_stays_released) {
   EXPECT_TRUE(hand_over()) << "a later change of the diverged log is news";
 }
 
+TEST_F(Group, a_diverged_hold_does_not_undo_a_release_after_the_failover) {
+  start({"a", "b"});
+  ASSERT_TRUE(finish(put("k", "evidence")));
+  const auto find = [this] {
+    return *finish(set->replica().catalog().find(context, {.key = "k"})).value();
+  };
+  format::Row diverged = find();
+  diverged.mutable_attributes()->set_legal_hold(true);
+  diverged.set_hold_time(diverged.time() + 1);
+  ASSERT_TRUE(finish(set->move_primary(context, {.kind = MoveKind::failover})));
+  ASSERT_TRUE(finish(set->replica().write(context, [](Draft& draft) -> Result<void> {
+    GODWIT_TRY(OptionalRow row, draft.rows.find({.key = "k"}));
+    row->set_hold_time(draft.time().value);
+    draft.put(*row);
+    return {};
+  })));
+  ASSERT_TRUE(finish(set->local().keep_for_review(context, diverged)));
+  sleep(1s);
+  EXPECT_FALSE(find().attributes().legal_hold());
+}
+
 TEST_F(Group, a_failover_without_a_successor_is_reported_once) {
   start({"a", "b"});
   ASSERT_TRUE(finish(put("k", "data")));
