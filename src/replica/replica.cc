@@ -87,6 +87,30 @@ Task<bool> check_run(Context context, Run& run, Duration patience) {
   co_return fail(Code::timed_out, "the store does not complete its writes");
 }
 
+Result<void> note_restore(World& world, Journal& journal) {
+  format::Notes change;
+  change.set_restored_at(Duration(world.wall_now().time_since_epoch()).count());
+  GODWIT_CHECK(journal.note(change));
+  return {};
+}
+
+/// A snapshot has a marker, unlike a store that a tool has emptied or mirrored.
+Task<void> note_if_restored(const Context& context, Store& store, Journal& journal) {
+  GODWIT_CO_TRY(const auto marker, co_await head_if_exists(context, store, replica::kMarkerKey));
+  co_return marker ? note_restore(context.world(), journal) : Result<void>();
+}
+
+/// Has the installer check that each spare still exists, and fetch the others from another store.
+Task<void> suspect_spares(const Context& context, Catalog& catalog, Installer& installer) {
+  for (std::string cursor;;) {
+    GODWIT_CO_TRY(const format::Block block, co_await catalog.dump(context, cursor));
+    if (block.rows().empty() && block.locations().empty()) co_return Result<void>();
+    for (const Location& body : block.locations()) {
+      if (body.spare_case() != Location::SPARE_NOT_SET) installer.suspect(body);
+    }
+  }
+}
+
 /// Makes the capabilities of a service reliable. Its driver assumes that the service has
 /// conditional writes, and tests that assumption with the first such write.
 Task<void> try_conditions(const Context& context, Store& store) {
@@ -236,8 +260,8 @@ Task<void> Replica::start(const Context& context, const OpenedLog& log, bool has
     GODWIT_CO_CHECK(co_await rewrite_log(context));
   } else if (!has_marker) {
     GODWIT_CO_CHECK(co_await write_marker(context, resources_.store, marker_));
-  } else if (journal_->notes().is_restored() && resources_.others != nullptr) {
-    GODWIT_CO_CHECK(co_await suspect_spares(context));
+  } else if (journal_->notes().restored_at() != 0 && resources_.others != nullptr) {
+    GODWIT_CO_CHECK(co_await suspect_spares(context, catalog_, *installer_));
   }
   loops_.spawn(journal_->run(background_));
   resources_.failures.report({"keep a reserve", resources_.store.identity().url},
@@ -291,34 +315,33 @@ asio::awaitable<void> Replica::finish_adoption(Context context) {
 /// An adopted object has no body ID, and so returns from a snapshot like another program's write.
 /// Such an object must not replace the later version that the other stores have.
 Task<ExternalChange> Replica::review(const Context& context, Finding finding) {
-  if (finding.object && resources_.others != nullptr && !options_.installer.has_other_writers &&
-      sequencer_->is_leading() && !importer_->is_adopting()) {
-    if (!journal_->notes().is_restored()) {
-      GODWIT_CO_TRY(const bool is_intact, co_await run_->is_intact(context));
-      has_lost_log_ |= !is_intact || checkpointer_->has_lost_objects();
-    }
-    finding.is_restored = has_lost_log_ || journal_->notes().is_restored();
-    is_suspect_ |= has_lost_log_;
+  constexpr Duration kMaxClockSkew = std::chrono::minutes(1);
+  if (!finding.object || resources_.others == nullptr || options_.installer.has_other_writers ||
+      !sequencer_->is_leading() || importer_->is_adopting())
+    co_return co_await importer_->review(context, finding);
+  // The new keys of a large scan replace nothing, and so may share a check.
+  if (finding.row || world_.mono_now() >= next_import_check_) {
+    GODWIT_CO_TRY(const bool is_intact, co_await run_->is_intact(context));
+    has_lost_log_ |= !is_intact;
+    next_import_check_ = world_.mono_now() + std::chrono::seconds(1);
   }
+  if (has_lost_log_ || checkpointer_->has_lost_objects()) {
+    is_suspect_ = true;
+    GODWIT_CO_CHECK(co_await note_if_restored(context, store(), *journal_));
+  }
+  const WallTime restored_at{Duration(journal_->notes().restored_at())};
+  finding.is_restored =
+      restored_at != WallTime() && finding.object->modified < restored_at + kMaxClockSkew;
   co_return co_await importer_->review(context, finding);
 }
 
-Result<void> Replica::note_restore() {
-  GODWIT_CHECK(request_scan());
-  format::Notes change;
-  change.set_is_restored(true);
-  GODWIT_CHECK(journal_->note(change));
-  return {};
-}
-
 Task<void> Replica::rewrite_log(const Context& context) {
-  // A snapshot has a marker, unlike a store that a tool has emptied or mirrored.
-  GODWIT_CO_TRY(const bool has_marker,
-                co_await objects_.exists(context, std::string(replica::kMarkerKey)));
-  GODWIT_CO_CHECK(has_marker ? note_restore() : request_scan());
+  GODWIT_CO_CHECK(request_scan());
+  GODWIT_CO_CHECK(co_await note_if_restored(context, store(), *journal_));
   GODWIT_CO_CHECK(co_await checkpointer_->rewrite_log(context));
   GODWIT_CO_CHECK(co_await write_marker(context, resources_.store, marker_));
-  if (resources_.others != nullptr) GODWIT_CO_CHECK(co_await suspect_spares(context));
+  if (resources_.others != nullptr)
+    GODWIT_CO_CHECK(co_await suspect_spares(context, catalog_, *installer_));
   has_lost_log_ = false;
   co_return Result<void>();
 }
@@ -351,20 +374,9 @@ Task<void> Replica::finish_scan(const Context& context, MonoTime begun) {
   GODWIT_CO_CHECK(co_await sweep_spares(context));
   format::Notes change;
   change.set_needs_scan(false);
-  change.set_is_restored(false);
+  change.set_restored_at(0);
   if (begun >= strays_until_) GODWIT_CO_CHECK(journal_->note(change));
   co_return Result<void>();
-}
-
-/// Has the installer check that each spare still exists, and fetch the others from another store.
-Task<void> Replica::suspect_spares(const Context& context) {
-  for (std::string cursor;;) {
-    GODWIT_CO_TRY(const format::Block block, co_await catalog_.dump(context, cursor));
-    if (block.rows().empty() && block.locations().empty()) co_return Result<void>();
-    for (const Location& body : block.locations()) {
-      if (body.spare_case() != Location::SPARE_NOT_SET) installer_->suspect(body);
-    }
-  }
 }
 
 bool Replica::needs_check() const {
@@ -651,8 +663,9 @@ Task<void> Replica::close(const Context& context) {
   // await their deletion.
   const bool is_tidy =
       late > Duration() ? catalog_.is_remote() : bodies_->next_deletion() == kNoDeadline;
-  if (!is_tidy) std::ignore = request_scan();  // `close` returns any error.
-  if (has_lost_log_ || checkpointer_->has_lost_objects()) std::ignore = note_restore();
+  has_lost_log_ |= checkpointer_->has_lost_objects();
+  if (!is_tidy || has_lost_log_) std::ignore = request_scan();  // `close` returns any error.
+  if (has_lost_log_) std::ignore = note_restore(world_, *journal_);
   const WallTime late_until = late > Duration() ? world_.wall_now() + late : WallTime();
   const Result<void> closed = co_await run_->close(late_until);
   co_return finished ? closed : finished;

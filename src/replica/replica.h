@@ -146,9 +146,7 @@ class Replica {
   [[nodiscard]] Task<void> assemble(const Context& context, const OpenedLog& log);
   [[nodiscard]] Task<void> rewrite_log(const Context& context);
   [[nodiscard]] Result<void> request_scan();
-  [[nodiscard]] Result<void> note_restore();
   [[nodiscard]] Task<ExternalChange> review(const Context& context, Finding finding);
-  [[nodiscard]] Task<void> suspect_spares(const Context& context);
   [[nodiscard]] Task<void> find_new_spares(const Context& context, const std::string& first);
   [[nodiscard]] asio::awaitable<void> discard_late_spares(std::string first);
   [[nodiscard]] asio::awaitable<void> finish_adoption(Context context);
@@ -178,6 +176,7 @@ class Replica {
   std::optional<Tiering> tiering_;
   std::size_t uploads_ = 0;  ///< running calls of `stage`
   MonoTime next_probe_{};
+  MonoTime next_import_check_{};
   bool has_lost_log_ = false;
   bool has_failed_read_ = false;  ///< Another store has had to serve the last read.
   bool is_suspect_ = false;       ///< That has happened since the last check.

@@ -311,6 +311,8 @@ TEST_F(ReplicaTest, a_log_that_is_behind_its_catalog_is_written_anew) {
 
 TEST_F(ReplicaTest, a_check_fails_as_soon_as_a_write_is_overdue) {
   Node& node = start();
+  // The check will have to renew the tenure, for which it waits for the segment.
+  ASSERT_TRUE(finish(context.sleep(3s)));
   node.store.conditions.slow_prefix = kSegmentKeys;
   node.store.conditions.put_delay = 20s;
   ASSERT_TRUE(node.replica->journal().note({}));
