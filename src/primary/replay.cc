@@ -111,9 +111,8 @@ void replay_lock(Draft& draft, Row version, const Row& diverged) {
   ObjectLock news = lock_of(diverged.attributes());
   if (diverged.retention_time() <= known) news.retention = {};
   // Clocks can differ, so the epochs must agree that a client has set the hold afterwards.
-  const bool is_overruled =
-      version.hold_time() > diverged.hold_time() &&
-      version.changed_at().epoch_number() > diverged.changed_at().epoch_number();
+  const bool is_overruled = version.hold_time() > diverged.hold_time() &&
+                            version.hold_epoch() > diverged.changed_at().epoch_number();
   if (diverged.hold_time() <= known || is_overruled) news.legal_hold.reset();
   if (news.retention.until > draft.now) version.set_retention_time(draft.time().value);
   if (news.legal_hold.value_or(false)) version.set_hold_time(draft.time().value);

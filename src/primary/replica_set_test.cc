@@ -628,15 +628,23 @@ TEST_F(Group, a_diverged_hold_does_not_undo_a_release_after_the_failover) {
   diverged.mutable_attributes()->set_legal_hold(true);
   diverged.set_hold_time(diverged.time() + 1);
   ASSERT_TRUE(finish(set->move_primary(context, {.kind = MoveKind::failover})));
-  ASSERT_TRUE(finish(set->replica().write(context, [](Draft& draft) -> Result<void> {
-    GODWIT_TRY(OptionalRow row, draft.rows.find({.key = "k"}));
-    row->set_hold_time(draft.time().value);
-    draft.put(*row);
-    return {};
-  })));
-  ASSERT_TRUE(finish(set->local().keep_for_review(context, diverged)));
-  sleep(1s);
-  EXPECT_FALSE(find().attributes().legal_hold());
+  const auto is_held_after_release_in = [&](std::uint64_t epoch) {
+    const auto release = [epoch](Draft& draft) -> Result<void> {
+      GODWIT_TRY(OptionalRow row, draft.rows.find({.key = "k"}));
+      row->set_hold_time(draft.time().value);
+      row->set_hold_epoch(epoch);
+      row->clear_replayed_lock();
+      draft.put(*row);
+      return {};
+    };
+    finish(set->replica().write(context, release)).value();
+    finish(set->local().keep_for_review(context, diverged)).value();
+    sleep(1s);
+    return find().attributes().legal_hold();
+  };
+  const std::uint64_t lost_epoch = diverged.changed_at().epoch_number();
+  EXPECT_FALSE(is_held_after_release_in(lost_epoch + 1));
+  EXPECT_TRUE(is_held_after_release_in(lost_epoch - 1)) << "only its clock makes that one later";
 }
 
 TEST_F(Group, a_failover_without_a_successor_is_reported_once) {

@@ -143,7 +143,10 @@ Result<OptionalRow> KeyHistory::change_lock(const replica::SetLock& request) {
   set_lock(attributes, lock);
   attributes.set_is_versioned(true);
   if (request.retention) version->set_retention_time(draft_.time().value);
-  if (request.legal_hold) version->set_hold_time(draft_.time().value);
+  if (request.legal_hold) {
+    version->set_hold_time(draft_.time().value);
+    version->set_hold_epoch(draft_.entry.position().epoch_number());
+  }
   draft_.put(*version);
   return version;
 }
