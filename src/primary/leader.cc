@@ -107,6 +107,13 @@ std::size_t count_holders(const Need& need, const StagedBody& body) {
   });
 }
 
+/// The repetition of a failed completion succeeds without a write, and so relies on this entry.
+bool completes_upload(const format::Entry& entry) {
+  return std::ranges::any_of(entry.rows(), [](const format::Row& row) {
+    return row.table() == format::PART && row.is_tombstone();
+  });
+}
+
 Task<void> check_permit(World& world, WritePermit& permit) {
   GODWIT_CO_CHECK(co_await permit.ensure(kSuspicion));
   if (world.mono_now() < permit.deadline()) co_return Result<void>();
@@ -492,6 +499,7 @@ Task<std::uint64_t> Leader::commit_write(const Context& context, Decision decisi
   std::uint64_t index = 0;
   bool is_protection = false;
   bool is_refused = false;
+  bool may_abandon = false;
   std::string bucket;
   const std::size_t needed = voters_.need_of(mode).count;
   const bool has_large_body = !std::ranges::all_of(bodies, &StagedBody::is_inline);
@@ -505,6 +513,7 @@ Task<std::uint64_t> Leader::commit_write(const Context& context, Decision decisi
     if (is_refused) bucket = draft.entry.bucket();
     GODWIT_CHECK(std::move(decided));
     index = draft.entry.position().index() - (draft.entry.rows().empty() ? 1 : 0);
+    may_abandon = !is_alone() && !completes_upload(draft.entry);
     // A successor is chosen by its complete position, so no bucket may pass such a write.
     if (is_stronger(mode, policy_.mode)) draft.entry.clear_bucket();
     if (is_stronger(policy_.mode, mode) && !is_protection && !is_alone())
@@ -517,7 +526,7 @@ Task<std::uint64_t> Leader::commit_write(const Context& context, Decision decisi
       counted.count == 0 ? context : context.with_timeout(voters_.timeout_of(counted));
   Result<void> written = admitted;
   if (admitted) written = co_await replica().write(limited, decide, std::exchange(bodies, {}));
-  if (!written && written.error().outcome() == Outcome::unknown && !is_alone()) {
+  if (!written && written.error().outcome() == Outcome::unknown && may_abandon) {
     abandoned_.push_back(index);
     update();
   }

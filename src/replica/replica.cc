@@ -320,7 +320,9 @@ Task<ExternalChange> Replica::review(const Context& context, Finding finding) {
       !sequencer_->is_leading() || importer_->is_adopting())
     co_return co_await importer_->review(context, finding);
   // The new keys of a large scan replace nothing, and so may share a check.
-  if (finding.row || world_.mono_now() >= next_import_check_) {
+  const RowKey tombstone{format::DELETED, finding.key};
+  GODWIT_CO_TRY(const OptionalRow removal, co_await catalog_.find(context, tombstone));
+  if (finding.row || removal || world_.mono_now() >= next_import_check_) {
     GODWIT_CO_TRY(const bool is_intact, co_await run_->is_intact(context));
     has_lost_log_ |= !is_intact;
     next_import_check_ = world_.mono_now() + std::chrono::seconds(1);
@@ -330,8 +332,10 @@ Task<ExternalChange> Replica::review(const Context& context, Finding finding) {
     GODWIT_CO_CHECK(co_await note_if_restored(context, store(), *journal_));
   }
   const WallTime restored_at{Duration(journal_->notes().restored_at())};
-  finding.is_restored =
-      restored_at != WallTime() && finding.object->modified < restored_at + kMaxClockSkew;
+  // One unreadable object keeps every scan from ending, and must not make all later writes suspect.
+  const bool is_later =
+      scan_pause_ > Duration() && finding.object->modified > restored_at + kMaxClockSkew;
+  finding.is_restored = restored_at != WallTime() && !is_later;
   co_return co_await importer_->review(context, finding);
 }
 
