@@ -39,6 +39,21 @@ bool is_in_final_place(const Location& body) {
          !body.has_spare_parts() && !body.is_missing();
 }
 
+/// Returns true if an entry has named `body` since the caller has read its location.
+bool is_revived(const Location& body, const std::optional<Location>& known) {
+  return body.role() == Location::OBSOLETE && known && known->role() != Location::OBSOLETE;
+}
+
+/// The installer knows only the name of such a body better than the entry.
+Location with_name_of(const Location& outdated, Location known) {
+  known.set_has_name(outdated.has_name());
+  known.set_is_edited(outdated.is_edited());
+  if (outdated.is_adopted()) known.set_is_adopted(true);
+  if (outdated.has_name()) known.set_store_etag(outdated.store_etag());
+  known.set_is_pending(true);
+  return known;
+}
+
 Usage missing_usage_of(const std::optional<Location>& body) {
   const bool counts = body && body->is_missing() && body->role() != Location::OBSOLETE;
   return counts ? Usage{1, body->size()} : Usage();
@@ -545,6 +560,7 @@ Task<void> Catalog::relocate(const Context& context, std::span<const Location> b
   co_return co_await transact_together(context, [&](Transaction& transaction) -> Result<void> {
     for (Location body : bodies) {
       GODWIT_TRY(const auto known, transaction.get<Location>(kLocations + body.id()));
+      if (is_revived(body, known)) body = with_name_of(body, *known);
       body.set_role(known ? known->role() : Location::OBSOLETE);
       if (has_place(body)) body.set_is_missing(false);
       if (has_place(body) || body.role() != Location::CURRENT) body.clear_is_held();
@@ -553,7 +569,8 @@ Task<void> Catalog::relocate(const Context& context, std::span<const Location> b
     }
     for (const Location& body : forgotten) {
       GODWIT_ASSERT(body.role() == Location::OBSOLETE);
-      GODWIT_CHECK(transaction.forget(body.id()));
+      GODWIT_TRY(const auto known, transaction.get<Location>(kLocations + body.id()));
+      if (!is_revived(body, known)) GODWIT_CHECK(transaction.forget(body.id()));
     }
     return {};
   });

@@ -336,6 +336,18 @@ TEST_F(ReplicaTest, a_log_with_a_gap_between_two_checks_is_written_anew) {
   EXPECT_TRUE(first.replica->is_scan_due());
 }
 
+TEST_F(ReplicaTest, an_outdated_view_of_the_installer_takes_no_spare_from_a_needed_body) {
+  Node& node = start();
+  write(node, "k", Verb::put, kLarge + "old");
+  write(node, "k", Verb::put_version, "new");
+  ASSERT_TRUE(finish(context.sleep(1s)));
+  format::Location unknown;
+  unknown.set_key("k");
+  unknown.set_id(finish(node.older_rows("k")).value().at(0).body().id());
+  ASSERT_TRUE(finish(node.replica->catalog().relocate(context, {&unknown, 1}, {&unknown, 1})));
+  EXPECT_EQ(finish(node.versions("k")), (Versions{"new", kLarge + "old"}));
+}
+
 TEST_F(ReplicaTest, a_checkpoint_does_not_hide_a_gap) {
   Node& first = start();
   ASSERT_TRUE(finish(first.replica->check_store(context, 5s)));
