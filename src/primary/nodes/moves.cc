@@ -400,6 +400,8 @@ Result<void> NodeSet::Moves::check_automatic_failover() const {
 }
 
 Task<MoveReport> NodeSet::Moves::fail_over(const MoveOptions& options) {
+  const auto is_store_down = [this] { return set_.has_primary() && set_.front().is_down_for({}); };
+  const bool was_store_down = options.automatic && is_store_down();
   const std::shared_ptr<void> held = co_await drain_briefly(context(), set_.leader_, options);
   const auto describe = [this](const Context& limited, Peer& store) -> Task<LogState> {
     if (store.name() == from_.primary) co_return fail(primary_has_moved());
@@ -449,6 +451,8 @@ Task<MoveReport> NodeSet::Moves::fail_over(const MoveOptions& options) {
                          .with(is_lasting ? Retry::never : Retry::later));
     }
   }
+  if (was_store_down && !is_store_down())
+    co_return fail(Error(Code::unavailable, "the primary's store has returned").with(Retry::later));
   GODWIT_CO_CHECK(co_await set_.ask_to_move(context(), plan->successor, options));
   co_return co_await appoint(move);
 }
