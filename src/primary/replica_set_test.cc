@@ -590,14 +590,23 @@ TEST_F(Group, a_returning_store_restores_its_legal_hold_or_else_the_locked_versi
   EXPECT_THAT(review(), ElementsAre(Pair("k2", "evidence")));
 }
 
-TEST_F(Group, a_hold_that_two_stores_hand_over_stays_released) {
-  start({"a", "b"});
-  ASSERT_TRUE(finish(put("k", "evidence")));
-  const auto find = [this] {
+/// The key "k" has no legal hold, and `diverged` is its row in a log that has set one.
+class DivergedHold : public Group {
+ protected:
+  DivergedHold() {
+    start({"a", "b"});
+    finish(put("k", "evidence")).value();
+    diverged = find();
+    diverged.mutable_attributes()->set_legal_hold(true);
+  }
+  format::Row find() {
     return *finish(set->replica().catalog().find(context, {.key = "k"})).value();
-  };
-  format::Row diverged = find();
-  diverged.mutable_attributes()->set_legal_hold(true);
+  }
+
+  format::Row diverged;
+};
+
+TEST_F(DivergedHold, that_two_stores_hand_over_stays_released) {
   diverged.set_hold_time(1);
   const auto hand_over = [&] {
     finish(set->local().keep_for_review(context, diverged)).value();
@@ -618,14 +627,7 @@ TEST_F(Group, a_hold_that_two_stores_hand_over_stays_released) {
   EXPECT_TRUE(hand_over()) << "a later change of the diverged log is news";
 }
 
-TEST_F(Group, a_diverged_hold_does_not_undo_a_release_after_the_failover) {
-  start({"a", "b"});
-  ASSERT_TRUE(finish(put("k", "evidence")));
-  const auto find = [this] {
-    return *finish(set->replica().catalog().find(context, {.key = "k"})).value();
-  };
-  format::Row diverged = find();
-  diverged.mutable_attributes()->set_legal_hold(true);
+TEST_F(DivergedHold, does_not_undo_a_release_after_the_failover) {
   diverged.set_hold_time(diverged.time() + 1);
   ASSERT_TRUE(finish(set->move_primary(context, {.kind = MoveKind::failover})));
   const auto is_held_after_release_in = [&](std::uint64_t epoch) {
