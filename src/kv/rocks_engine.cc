@@ -19,6 +19,7 @@
 #include "kv/rocks_error.h"
 #include "kv/rocks_log.h"
 #include "kv/rocks_options.h"
+#include "kv/row_cache.h"
 
 namespace godwit::kv {
 namespace {
@@ -28,6 +29,8 @@ constexpr Bytes kSpareBallast = 4 * kMiB;
 constexpr std::chrono::milliseconds kBallastCheckInterval{100};
 /// `reclaim_space` pauses for this multiple of its last duration.
 constexpr int kReclaimPauseFactor = 4;
+/// The row cache gets this part of the memory. A lookup in RocksDB costs twenty times as much.
+constexpr Bytes kRowCacheDivisor = 16;
 
 rocksdb::Slice slice(std::string_view text) { return {text.data(), text.size()}; }
 
@@ -90,12 +93,13 @@ OpenedDb open_db(const rocksdb::Options& options, const std::string& directory, 
 class RocksDatabase final : public Database {
  public:
   RocksDatabase(rocksdb::Options options, const std::string& directory,
-                std::unique_ptr<rocksdb::DB> db)
+                std::unique_ptr<rocksdb::DB> db, Bytes row_cache)
       : options_(std::move(options)),
         directory_(directory),
         reading_("read " + directory),
         writing_("write " + directory),
         db_(std::move(db)),
+        cache_(row_cache),
         ballast_(directory) {
     ballast_.grow(kSpareBallast);
   }
@@ -103,25 +107,18 @@ class RocksDatabase final : public Database {
   [[nodiscard]] Result<std::optional<std::string>> get(std::string_view key) override {
     const std::shared_lock lock(use_);
     GODWIT_CHECK(check_open());
-    std::string value;
-    const rocksdb::Status status = db_->Get({}, slice(key), &value);
-    if (status.IsNotFound()) return std::nullopt;
-    GODWIT_CHECK(check(status, reading_));
+    if (auto cached = cache_.find(key)) return std::move(cached->value);
+    std::optional<std::string> value;
+    GODWIT_CHECK(check(load(key, rocksdb::kReadAllTier, value), reading_));
     return value;
   }
 
-  /// Treats an empty value as unknown, because RocksDB also reports a block that is not cached in
-  /// that way. `KeyMayExist` is of no use here: it does not tell an error from an absent row.
   [[nodiscard]] std::optional<Cached> get_cached(std::string_view key) override {
     const std::shared_lock lock(use_, std::try_to_lock);
     if (!lock.owns_lock() || !check_open()) return std::nullopt;
-    std::string value;
-    rocksdb::ReadOptions options;
-    options.read_tier = rocksdb::kBlockCacheTier;
-    const rocksdb::Status status = db_->Get(options, slice(key), &value);
-    if (status.IsNotFound()) return Cached();
-    if (!status.ok() || value.empty()) return std::nullopt;
-    return Cached{std::move(value)};
+    std::optional<Cached> row = cache_.find(key);
+    if (!row && !load(key, rocksdb::kBlockCacheTier, row.emplace().value).ok()) row.reset();
+    return row;
   }
 
   [[nodiscard]] Result<void> write(const Batch& batch, Durability durability) override {
@@ -178,6 +175,21 @@ class RocksDatabase final : public Database {
     return std::chrono::nanoseconds(options_.env->NowNanos());
   }
 
+  /// Reads a row into `value` and into the row cache. RocksDB reports a block that is not cached as
+  /// an empty value. `KeyMayExist` is of no use here: it does not tell an error from an absent row.
+  [[nodiscard]] rocksdb::Status load(std::string_view key, rocksdb::ReadTier tier,
+                                     std::optional<std::string>& value) {
+    const RowCache::Ticket ticket = cache_.reserve(key);
+    rocksdb::ReadOptions options;
+    options.read_tier = tier;
+    const rocksdb::Status status = db_->Get(options, slice(key), &value.emplace());
+    if (!status.ok() && !status.IsNotFound()) return status;
+    if (status.IsNotFound()) value.reset();
+    if (tier == rocksdb::kBlockCacheTier && value == "") return rocksdb::Status::Incomplete();
+    cache_.fill(key, ticket, value);
+    return rocksdb::Status::OK();
+  }
+
   [[nodiscard]] Result<void> write_once(const Batch& batch, Durability durability) {
     rocksdb::WriteBatch changes;
     for (const Batch::Change& change : batch.changes()) {
@@ -187,7 +199,9 @@ class RocksDatabase final : public Database {
     GODWIT_CHECK(check_open());
     const EmptyRanges::Write announced(empty_ranges_, batch);
     const std::uint64_t sequence = db_->GetLatestSequenceNumber() + changes.Count();
+    const RowCache::Ticket ticket = cache_.begin_write(batch);
     const rocksdb::Status status = write_to(*db_, changes, durability);
+    cache_.end_write(batch, ticket, check(status, writing_));
     if (status.ok() && durability == Durability::now) durable_sequence_ = sequence;
     if (status.ok()) return {};
     stopped_ = true;
@@ -262,7 +276,9 @@ class RocksDatabase final : public Database {
     GODWIT_CHECK(check_space());
     if (db_) last_sequence_ = db_->GetLatestSequenceNumber();
     db_.reset();
-    empty_ranges_.clear();  // reopening can lose deletes that were not durable
+    // Reopening can lose the changes that were not durable.
+    empty_ranges_.clear();
+    cache_.clear();
     GODWIT_CHECK(cut_logs(*options_.env, directory_, last_sequence_));
     OpenedDb again = reopen(Access::write);
     if (again) {
@@ -306,6 +322,7 @@ class RocksDatabase final : public Database {
   /// Held shared by all calls, and exclusively by `recover`.
   mutable std::shared_mutex use_;
   std::unique_ptr<rocksdb::DB> db_;
+  RowCache cache_;
   EmptyRanges empty_ranges_;
   std::uint64_t last_sequence_ = 0;  // last visible sequence number when writes stopped
   std::atomic<std::uint64_t> durable_sequence_ = 0;  // writes up to here are on stable storage
@@ -364,11 +381,12 @@ Result<std::unique_ptr<Database>> RocksEngine::open(const std::string& directory
     std::error_code ignored;
     std::filesystem::permissions(directory, std::filesystem::perms::owner_all, ignored);
   }
-  rocksdb::Options options = rocks_options(wanted);
+  const Bytes row_cache = wanted.memory / kRowCacheDivisor;
+  rocksdb::Options options = rocks_options({wanted.memory - row_cache});
   options.env = &env_;
   GODWIT_CHECK(prepare_to_open(options, directory));
   GODWIT_TRY(std::unique_ptr<rocksdb::DB> db, open_db(options, directory, Access::write));
-  return std::make_unique<RocksDatabase>(std::move(options), directory, std::move(db));
+  return std::make_unique<RocksDatabase>(std::move(options), directory, std::move(db), row_cache);
 }
 
 }  // namespace godwit::kv

@@ -54,9 +54,12 @@ inline Batch batch_of(const std::vector<Row>& all) {
 TEST_P(DatabaseContract, get_returns_the_last_put_or_nothing) {
   ASSERT_TRUE(database_->write(batch_of({{"a", "1"}, {"b", ""}}), Durability::later));
   ASSERT_TRUE(database_->write(batch_of({{"a", "2"}}), Durability::now));
-  EXPECT_EQ(database_->get("a").value(), "2");
-  EXPECT_EQ(database_->get("b").value(), "");
-  EXPECT_EQ(database_->get("c").value(), std::nullopt);
+  for (const char* const cache : {"warm", "cold"}) {
+    EXPECT_EQ(database_->get("a").value(), "2") << cache;
+    EXPECT_EQ(database_->get("b").value(), "") << cache;
+    EXPECT_EQ(database_->get("c").value(), std::nullopt) << cache;
+    reopen();
+  }
 }
 
 TEST_P(DatabaseContract, a_batch_applies_changes_in_order) {
@@ -69,6 +72,8 @@ TEST_P(DatabaseContract, a_batch_applies_changes_in_order) {
   batch.erase("nothing");
   ASSERT_TRUE(database_->write(batch, Durability::later));
   EXPECT_EQ(database_->scan({}).value(), (std::vector<Row>{{"b", "2"}}));
+  EXPECT_EQ(database_->get("b").value(), "2");
+  for (const char* const key : {"a", "b5", "c"}) EXPECT_FALSE(database_->get(key).value()) << key;
 }
 
 TEST_P(DatabaseContract, single_delete_removes_a_row_that_was_put_once) {
@@ -80,6 +85,7 @@ TEST_P(DatabaseContract, single_delete_removes_a_row_that_was_put_once) {
   batch.single_delete("c");
   ASSERT_TRUE(database_->write(batch, Durability::now));
   EXPECT_EQ(database_->scan({}).value(), (std::vector<Row>{{"b", "1"}}));
+  for (const char* const key : {"a", "c"}) EXPECT_FALSE(database_->get(key).value()) << key;
   reopen();
   EXPECT_EQ(database_->scan({}).value(), (std::vector<Row>{{"b", "1"}}));
 }

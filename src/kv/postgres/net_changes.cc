@@ -13,11 +13,4 @@ NetChanges::NetChanges(const Batch& batch) {
   }
 }
 
-bool NetChanges::affects(std::string_view key) const {
-  const auto has_key = [key](const auto& range) {
-    return range.first <= key && key < range.second;
-  };
-  return rows.contains(key) || std::ranges::any_of(erased, has_key);
-}
-
 }  // namespace godwit::kv::postgres

@@ -10,9 +10,6 @@ namespace godwit::kv::postgres {
 struct NetChanges {
   explicit NetChanges(const Batch& batch);
 
-  /// Returns true if `key` is written or erased.
-  [[nodiscard]] bool affects(std::string_view key) const;
-
   /// The erased ranges [first, end). `rows` takes precedence over them.
   std::vector<std::pair<std::string, std::string>> erased;
   /// The new value of each key; nullopt erases the row.

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "kv/postgres/net_changes.h"
+
 namespace godwit::kv::postgres {
 namespace {
 
@@ -119,7 +121,8 @@ Result<std::vector<Row>> PostgresDatabase::load(std::span<const std::string_view
   for (std::size_t i = 0; i < keys.size(); ++i) {
     const auto row = std::ranges::lower_bound(rows, keys[i], {}, &Row::key);
     const bool exists = row != rows.end() && row->key == keys[i];
-    cache_.fill(keys[i], tickets[i], exists ? std::optional(row->value) : std::nullopt);
+    cache_.fill(keys[i], tickets[i],
+                exists ? std::optional<std::string_view>(row->value) : std::nullopt);
   }
   return rows;
 }
@@ -134,9 +137,9 @@ Result<void> PostgresDatabase::write(const Batch& batch, Durability durability) 
   // A durable write is sent even if it changes nothing, because health checks rely on such writes.
   const bool may_skip = durability == Durability::later && changes.erased.empty();
   if (may_skip && std::ranges::all_of(changes.rows, is_unchanged)) return {};
-  cache_.begin_write(changes);
+  const RowCache::Ticket ticket = cache_.begin_write(batch);
   Result<void> committed = table_.commit(changes, stop_);
-  cache_.end_write(committed);
+  cache_.end_write(batch, ticket, committed);
   if (!committed && is_refusal(committed.error())) on_refusal_(committed.error());
   if (committed && observer_) observer_(position());
   return committed;

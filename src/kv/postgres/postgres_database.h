@@ -1,7 +1,7 @@
 #pragma once
 
 #include "kv/postgres/fenced_table.h"
-#include "kv/postgres/row_cache.h"
+#include "kv/row_cache.h"
 
 namespace godwit::kv::postgres {
 
