@@ -185,6 +185,24 @@ def test_exactly_one_conditional_write_wins(gateway, topology):
     assert gateway.daemon.stop() == 0
 
 
+@pytest.mark.parametrize("topology", ["primary_replica", "multi_primary"])
+def test_a_copy_onto_its_own_source_undoes_no_concurrent_write(gateway, topology):
+    def copy(key):
+        headers = {"x-amz-copy-source": f"bucket/{key}", "x-amz-metadata-directive": "REPLACE"}
+        return gateway.send_signed("PUT", f"/bucket/{key}", b"", headers)[0]
+
+    gateway.start(topology=topology, group="")
+    with ThreadPoolExecutor(1) as pool:
+        for number in range(24):
+            key = str(number)
+            method, body, result = [("DELETE", None, (404, "NoSuchKey")), ("PUT", b"new", (200, b"new"))][number % 2]
+            gateway.put(key, noise(100_000 if number % 3 == 0 else 3))
+            copied = pool.submit(copy, key)
+            assert gateway.send_signed(method, f"/bucket/{key}", body)[0] < 300
+            assert copied.result() in (200, result[0])
+            assert gateway.send_signed("GET", f"/bucket/{key}") == result
+
+
 @with_directory_or_ceph
 def test_aws_chunked_bodies_are_decoded_before_they_are_stored(gateway):
     gateway.start(tls=True)

@@ -81,7 +81,7 @@ http::ServerResponse Call::upload_response(const std::string& etag,
 }
 
 S3Task<Bucket> Call::bucket(const std::string& name) const {
-  GODWIT_CO_TRY(Bucket found, co_await buckets.find(name, id));
+  GODWIT_CO_TRY(Bucket && found, co_await buckets.find(name, id));
   found.reads.may_be_local = may_be_local;
   if (found.state->settings->notifications && !request.is_read())
     found.origin = std::make_shared<EventOrigin>(event_origin_of(*this));
@@ -145,7 +145,7 @@ Reply serve_setting(const Call& call, BucketSetting setting, std::string_view op
 }
 
 S3Task<Object> resolve_object(const Call& call) {
-  GODWIT_CO_TRY(Bucket bucket, co_await call.bucket());
+  GODWIT_CO_TRY(Bucket && bucket, co_await call.bucket());
   GODWIT_CO_TRY(std::string key, bucket.key_of(call.request.key));
   GODWIT_CO_TRY(bucket.encryption,
                 parse_encryption_headers(call.request, call.origin, kEncryptionHeader));
@@ -208,7 +208,10 @@ S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> r
     const Action tagging = iam("GetObjectTagging").on_version(object.version_id).implied();
     GODWIT_CO_CHECK(co_await call.authorize(tagging, name.bucket, name.key));
   }
-  co_return OpenSource{std::move(source.object), std::move(stream), std::move(origin)};
+  const bool is_own =
+      name.bucket == call.request.bucket && name.key == call.request.key && !name.version_id;
+  co_return OpenSource{std::move(source.object), std::move(stream), std::move(origin),
+                       is_own ? std::optional(std::move(source.version)) : std::nullopt};
 }
 
 }  // namespace godwit::gateway

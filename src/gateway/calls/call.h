@@ -152,6 +152,8 @@ struct OpenSource {
   GetResult object;
   AdmissionControl::Share stream;               ///< counts the read against the limit on downloads
   std::optional<transfer::Origin> origin = {};  ///< takes the place of the object's body
+  /// Set if the source is the current version of the request's own key.
+  std::optional<Version> own_version = {};
 };
 /// Opens the object in `x-amz-copy-source`, checking read permission and the copy conditions.
 /// Only describes that object if the stores of `destination`, which may be null, have its bytes.

@@ -18,6 +18,7 @@ namespace godwit::gateway {
 namespace {
 
 constexpr Bytes kMaxCopySize = 5 * kGiB;
+constexpr S3Code kSourceReplaced{409, "ConditionalRequestConflict"};
 
 /// Returns true if `If-Range` does not match, so the whole object must be sent (RFC 9110 §13.1.5).
 bool is_if_range_stale(const Request& request, const ObjectInfo& object) {
@@ -105,17 +106,32 @@ S3Task<WrittenObject> try_copy(const Call& call, const Object& object, WritePara
                                 attributes.awaits_digest() ? attributes.kind : ChecksumKind::none);
     body.digest = [&hashed] { return hashed->digest(); };
   }
-  GODWIT_CO_TRY(Receipt receipt, co_await put_admitted(call, object, std::move(body), options));
+  // A copy onto its own source would otherwise undo a write that has come in between.
+  const bool expects_source = open.own_version && !options.expected &&
+                              object.bucket.group->local_view().has_single_writer();
+  if (expects_source) options.expected = Expected{open.own_version};
+  S3Result<Receipt> written = co_await put_admitted(call, object, std::move(body), options);
+  if (expects_source && !written && written.error().code == kPreconditionFailed)
+    co_return refuse(kSourceReplaced, "the object keeps changing during its copy: try again");
+  GODWIT_CO_TRY(Receipt receipt, std::move(written));
   if (attributes.awaits_digest()) attributes.digest = hashed->digest();
   co_return WrittenObject{std::move(receipt), std::move(attributes), source.info.size};
 }
 
 /// Writes the object of a CopyObject.
 S3Task<WrittenObject> write_copy(const Call& call, const Object& object, WriteParams& options) {
+  constexpr int kMaxAttempts = 4;
   const WriteParams requested = options;
-  co_return co_await copy_into<WrittenObject>(call, object.bucket, [&](const Bucket* destination) {
+  const http::Headers common = call.headers;
+  const auto copy = [&](const Bucket* destination) {
     return try_copy(call, object, options = requested, destination);
-  });
+  };
+  for (int attempt = 1;; ++attempt) {
+    auto written = co_await copy_into<WrittenObject>(call, object.bucket, copy);
+    if (written || written.error().code != kSourceReplaced || attempt == kMaxAttempts)
+      co_return written;
+    call.headers = common;
+  }
 }
 
 /// Writes the object of a PutObject.
@@ -133,7 +149,7 @@ S3Task<WrittenObject> write_payload(const Call& call, const Object& object, Writ
 /// Runs `write`, recognises a retry, and adds the headers that describe the new version.
 S3Task<WrittenObject> write_object(const Call& call, const Object& object,
                                    decltype(write_copy)* write) {
-  GODWIT_CO_TRY(WriteParams options, co_await new_object_options(call, object));
+  GODWIT_CO_TRY(WriteParams && options, co_await new_object_options(call, object));
   S3Result<WrittenObject> written = co_await write(call, object, options);
   if (!written) written = co_await find_earlier_attempt(call, object, written.error());
   if (!written) co_return written;
@@ -159,7 +175,6 @@ constexpr std::string_view kReplicationStatus = "x-amz-replication-status";
 asio::awaitable<void> add_replication_status(const Object& object, const group::ReadResult& read,
                                              http::Headers& headers) {
   const group::LocalView& view = object.bucket.group->local_view();
-  if (!view.has_several_stores()) co_return;
   Result<bool> is_complete = view.is_all_replicated();
   if (!*is_complete)
     is_complete = co_await view.is_replicated(object.bucket.operation_context(), object.key,
@@ -170,7 +185,7 @@ asio::awaitable<void> add_replication_status(const Object& object, const group::
 /// Serves a GET or a HEAD. Returns nullopt, with the object closed, if `download` has to wait.
 S3Task<std::optional<http::ServerResponse>> try_get_object(const Call& call, Download& download) {
   const Request& request = call.request;
-  GODWIT_CO_TRY(const Object object, co_await resolve_object(call));
+  GODWIT_CO_TRY(const Object& object, co_await resolve_object(call));
   // The deadline applies only to the first byte. The client may read the body at its own pace.
   const CancelScope until_disconnect(object.bucket.context, call.exchange.abandoned());
   const Context& context = until_disconnect.context();
@@ -205,7 +220,8 @@ S3Task<std::optional<http::ServerResponse>> try_get_object(const Call& call, Dow
   http::ServerResponse response = call.response(conditions == ConditionResult::met ? 200 : 304);
   add_object_headers(got.info, request, response.headers);
   if (conditions == ConditionResult::not_modified) co_return response;
-  co_await add_replication_status(object, *found, response.headers);
+  if (object.bucket.group->local_view().has_several_stores())
+    co_await add_replication_status(object, *found, response.headers);
   Bytes size = got.info.size;
   if (part > 0) {
     GODWIT_CO_TRY(const ByteRange range, range_of_part(got.info, part));
@@ -257,7 +273,7 @@ S3Task<WriteParams> new_object_options(const Call& call, const Object& object) {
 }
 
 Reply put_object(const Call& call) {
-  GODWIT_CO_TRY(const Object object, co_await resolve_object(call));
+  GODWIT_CO_TRY(const Object& object, co_await resolve_object(call));
   if (call.request.headers.find("x-amz-copy-source")) {
     call.record.operation = "CopyObject";
     co_return co_await reply_with_version(call, object, copy_object(call, object));
