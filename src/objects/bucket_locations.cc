@@ -52,6 +52,18 @@ Task<void> delete_target(Bucket place, const std::string& name, const std::strin
   co_return Result<void>();
 }
 
+/// Has the primary refuse another creation of `bucket`. A read would not do: unlike a write, it can
+/// overtake a deletion that has failed, and that a failover then commits.
+S3Task<void> confirm_exists(const Bucket& bucket) {
+  if (!bucket.has_primary) co_return S3Result<void>();
+  const Context context = bucket.operation_context();
+  const auto created = co_await bucket.apply(context, bucket.prefix, replica::CreateBucket(), {});
+  if (!created && created.error().reason() == Reason::bucket_deleted)
+    co_return lost_race(bucket.name);
+  if (!created && created.error().code() != Code::precondition_failed) GODWIT_CO_CHECK(created);
+  co_return S3Result<void>();
+}
+
 }  // namespace
 
 S3Task<void> confirm_miss(Buckets& buckets, const Bucket& bucket, const RequestId& request_id) {
@@ -210,7 +222,8 @@ S3Task<void> Buckets::create(const std::string& name, const RequestId& request_i
     if (!found && found.error().code != kNoSuchBucket) GODWIT_CO_CHECK(found);
     if (!found || (created && pointer_of(name) != request.pointer)) co_return lost_race(name);
   } else if (home_ != nullptr && !config_.buckets.contains(name)) {
-    GODWIT_CO_CHECK(co_await home_->confirm(name));
+    GODWIT_CO_CHECK(co_await confirm_exists(*existing));
+    if (!pointer_of(name).empty()) GODWIT_CO_CHECK(co_await home_->confirm(name));
   }
   const std::string actual = location_of(name).group;
   if (group.empty() || actual == group) co_return created;
