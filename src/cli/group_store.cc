@@ -64,6 +64,14 @@ http::Headers put_headers_of(const PutOptions& options) {
   return headers;
 }
 
+/// Makes the outage of a store retryable, because the next request waits for the failover.
+template <class T>
+Result<T> with_failover(Result<T> result) {
+  if (result || result.error().code() != Code::unavailable || result.error().where().store.empty())
+    return result;
+  return fail(std::move(result).error().with(Retry::later));
+}
+
 class GroupListing final : public Listing {
  public:
   GroupListing(ServiceClient& client, const std::string& path, const std::string& root,
@@ -139,7 +147,7 @@ class GroupStore final : public Store {
                            .headers = put_headers_of(options),
                            .content = upload.body,
                            .content_size = upload.size};
-    GODWIT_CO_TRY(const auto receipt, co_await client_.call(call));
+    GODWIT_CO_TRY(const auto receipt, with_failover(co_await client_.call(call)));
     co_return PutResult{receipt.value("etag", "")};
   }
   Task<PutResult> copy(const Context& /*context*/, const std::string& /*key*/,
@@ -167,7 +175,10 @@ class GroupStore final : public Store {
     return fmt::format("{}/{}", path_, url_encode(prefix_ + key));
   }
   Task<void> remove_key(const std::string& key) {
-    GODWIT_CO_CHECK(co_await client_.call({.method = "DELETE", .path = path_of(key)}));
+    const ServiceCall call{.method = "DELETE", .path = path_of(key)};
+    auto removed = with_failover(co_await client_.call(call));
+    if (!removed && removed.error().retry() == Retry::later) removed = co_await client_.call(call);
+    GODWIT_CO_CHECK(removed);
     co_return Result<void>();
   }
 

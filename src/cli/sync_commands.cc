@@ -11,6 +11,7 @@
 #include "transfer/content_type.h"
 #include "transfer/copy.h"
 #include "transfer/incoming.h"
+#include "transfer/jobs.h"
 #include "world/disk.h"
 
 namespace godwit::cli {
@@ -351,6 +352,37 @@ Task<int> copy_input(Session& session, const SyncArguments& a) {
   co_return kDone;
 }
 
+/// The copy of one object, which is retried like each copy of a `sync`.
+class SingleCopy final : public Work {
+ public:
+  SingleCopy(Session& session, Copier& copier, const std::string& key, SyncSummary& summary)
+      : session_(session), copier_(copier), key_(key), summary_(summary) {}
+
+  Task<void> copy(ListEntry source, const TransferOptions& options, Slots& slots) {
+    Jobs jobs(session_.context(), options, slots, *this);
+    jobs.push({.source = std::move(source)});
+    co_await jobs.join();
+    if (jobs.dropped()) GODWIT_CO_CHECK(session_.context().check());
+    co_return result_ ? Result<void>() : fail(result_.error());
+  }
+
+ private:
+  Task<Bytes> run(const Job& job) override {
+    co_return result_ = co_await copier_.copy(session_.context(), job.source, key_);
+  }
+  void retrying(const Job& /*job*/, const Error& error) override {
+    ++summary_.progress.retries;
+    session_.output().on_event({.kind = EventKind::retried, .key = key_, .error = &error});
+  }
+  void gave_up(const Job& /*job*/, const Error& /*error*/) override {}
+
+  Session& session_;
+  Copier& copier_;
+  const std::string& key_;
+  SyncSummary& summary_;
+  Result<Bytes> result_ = fail(Code::cancelled, "the copy has not begun");  ///< of the last attempt
+};
+
 Task<int> copy_object(Session& session, const SyncArguments& a, const FoundObject& from) {
   const std::string& key = from.object.key;
   GODWIT_CO_TRY(const Metadata given, parse_metadata(a));
@@ -378,7 +410,8 @@ Task<int> copy_object(Session& session, const SyncArguments& a, const FoundObjec
     Copier copier(stores, options, resources);
     const ListEntry entry{key, from.info.size, from.info.etag, from.info.modified, false};
     if (a.content_type.empty()) co_await types.keep(session.context(), to.key, to.key);
-    GODWIT_CO_CHECK(co_await copier.copy(session.context(), entry, to.key));
+    SingleCopy single(session, copier, to.key, summary);
+    GODWIT_CO_CHECK(co_await single.copy(entry, options, slots));
   }
   const EventKind done = a.dry_run ? EventKind::would_copy : EventKind::copied;
   session.output().on_event({.kind = done, .key = to.key, .bytes = from.info.size, .message = {}});

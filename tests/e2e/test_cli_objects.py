@@ -30,6 +30,23 @@ def test_cp_transfers_a_file_through_a_group(daemon, godwit, tmp_path, size):
     assert "no such object" in godwit("cp", "g:nothing", ".", expect=4).stderr
 
 
+@pytest.mark.parametrize("size", [None, 5, 10_000_000])
+def test_cp_and_rm_continue_through_a_failover(daemon, godwit, tmp_path, size):
+    daemon.configure(failover=True, group='mode = "sync"\non_insufficient_acks = "degrade"\n').start().wait_settled()
+    content = os.urandom(size or 0)
+    (tmp_path / "file").write_bytes(content)
+    godwit("cp", "file", "g:old")
+    installed(tmp_path / "a/old", content)
+    (tmp_path / "a").rename(tmp_path / "gone")
+    if size is None:
+        godwit("rm", "g:old")
+        assert "no such object" in godwit("cat", "g:old", expect=4).stderr
+    else:
+        godwit("cp", "file", "g:new")
+        assert godwit("cat", "g:new", text=False).stdout == content
+    assert daemon.status()["primary"] != "a"
+
+
 def test_folders_are_copied_synced_and_verified_through_a_group(daemon, godwit, tmp_path):
     daemon.configure().start()
     tree = {"small": b"1", "sub/large": os.urandom(300_000)}
