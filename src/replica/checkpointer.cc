@@ -277,9 +277,11 @@ Task<void> Checkpointer::finish(const Context& context, Attempt attempt, Remains
   const auto collected =
       co_await collect(context, parts_.objects, manifest, unfinished_, &gapless_until_);
   if (collected) fallback_ = *collected;
-  retry_pause_ =
-      collected ? Duration() : std::clamp(2 * retry_pause_, kFirstRetry, kRenewalInterval);
-  next_retry_ = collected ? MonoTime::max() : world_.mono_now() + retry_pause_;
+  // Writes can cause many checkpoints, so the pause grows with the time, and not with their number.
+  const MonoTime now = world_.mono_now();
+  failing_since_ = collected ? kNoDeadline : std::min(failing_since_, now);
+  next_retry_ = collected ? kNoDeadline
+                          : now + std::clamp(now - failing_since_, kFirstRetry, kRenewalInterval);
   became_due_.notify_all();
   // Unless the old fallback stays, the previous checkpoint should have become the fallback.
   has_lost_objects_ |=

@@ -93,7 +93,7 @@ class Checkpointer {
   MonoTime next_renewal_;
   /// Only a checkpoint deletes old parts, so a failed deletion makes one due in a quiet log.
   MonoTime next_retry_ = MonoTime::max();
-  Duration retry_pause_{};
+  MonoTime failing_since_ = kNoDeadline;
   KeyLocks writer_;
   ConditionVariable became_due_;
 };

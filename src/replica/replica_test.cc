@@ -359,6 +359,19 @@ TEST_F(ReplicaTest, a_checkpoint_does_not_hide_a_gap) {
   EXPECT_TRUE(first.replica->is_scan_due());
 }
 
+TEST_F(ReplicaTest, many_checkpoints_do_not_postpone_the_retry_of_a_failed_deletion) {
+  Node& node = start();
+  node.store.conditions.denies_removes = true;
+  for (int i = 0; i < 80; ++i) {
+    write(node, "k", Verb::put, "a");
+    ASSERT_TRUE(finish(context.sleep(100ms)));
+  }
+  ASSERT_FALSE(failures.persistent().empty());
+  node.store.conditions.denies_removes = false;
+  ASSERT_TRUE(finish(context.sleep(1min)));
+  EXPECT_TRUE(failures.persistent().empty());
+}
+
 TEST_F(ReplicaTest, a_deleted_log_is_written_anew_from_the_catalog_and_else_fails_closed) {
   const auto delete_log = [this] {
     for (const std::string_view folder : {kSegmentKeys, kCheckpointKeys}) {

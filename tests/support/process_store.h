@@ -23,6 +23,7 @@ class ProcessStore final : public ForwardingStore {
     std::string bad_sector_key = {};  ///< Gets of this key fail as after EIO, until the next put.
     std::string denied_key = {};      ///< Gets of this key fail with permission_denied.
     bool is_dead = false;
+    bool denies_removes = false;
   };
 
   /// `late` owns the requests that have timed out. All arguments must outlive this object.
@@ -81,6 +82,7 @@ class ProcessStore final : public ForwardingStore {
   using Removed = std::vector<Result<void>>;
   Task<Removed> remove(const Context& context, std::span<const std::string> keys,
                        const RemoveOptions& options) override {
+    if (conditions.denies_removes) co_return fail(Code::permission_denied, "injected");
     const std::vector<std::string> own_keys(keys.begin(), keys.end());
     co_return co_await write<Removed>(context,
                                       [this, own_keys, options](Context later) -> Task<Removed> {
