@@ -110,7 +110,7 @@ asio::awaitable<void> Member::run(Context context) {
     const MonoTime begun = world_.mono_now();
     const bool was_open = is_open_ && !sequel_;
     // The checks of a hung store pass until its segment is overdue, and then count as failed too.
-    if (failed_checks_ == 0 && (!was_open || replica_->run().overdue_at({}) > failing_since_))
+    if (failed_checks_ == 0 && (!was_open || replica_->run().busy_since() > failing_since_))
       failing_since_ = begun;
     check_ = CancelSource(context.cancel());
     const Context until_sequel = context.with_cancel(check_.token());

@@ -161,14 +161,19 @@ const Error* Run::fault() const {
   return !batches_.empty() && batches_.front().failure ? &*batches_.front().failure : nullptr;
 }
 
+MonoTime Run::busy_since() const {
+  const bool is_idle = batches_.empty() || batches_.front().progress == Progress::queued;
+  return is_idle ? kNoDeadline : batches_.front().sent_at;
+}
+
 MonoTime Run::overdue_at(Duration patience) const {
   constexpr Bytes kMinBytesPerSecond = 128 * kKiB;
-  if (batches_.empty() || batches_.front().progress == Progress::queued) return kNoDeadline;
+  if (busy_since() == kNoDeadline) return kNoDeadline;
   for (const Batch& batch : batches_) {
     if (batch.progress == Progress::sent)
       patience += Duration(std::chrono::seconds(1)) * batch.size / kMinBytesPerSecond;
   }
-  return batches_.front().sent_at + patience;
+  return busy_since() + patience;
 }
 
 void Run::notify() {

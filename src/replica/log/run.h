@@ -82,6 +82,8 @@ class Run {
   /// Returns the error that has ended or stalled the run, or null.
   [[nodiscard]] const Error* fault() const;
 
+  /// Returns when the oldest segment in flight was sent, or else kNoDeadline.
+  [[nodiscard]] MonoTime busy_since() const;
   /// Returns when the oldest segment will have been in flight for `patience`, and for the time that
   /// a slow link needs for the segments' bytes. Returns kNoDeadline if no segment is in flight.
   [[nodiscard]] MonoTime overdue_at(Duration patience) const;
