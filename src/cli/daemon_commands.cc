@@ -200,7 +200,8 @@ std::string recovery_text(const daemon::Recovery& recovery) {
   if (inventory.recovery_point) {
     text += fmt::format(
         "Recovery point: {}.\n"
-        "The daemon sets aside any objects that arrived later, and `godwit review` lists them.\n",
+        "Later writes are not served. If the store has their objects, `godwit review` lists "
+        "those.\n",
         format_time(*inventory.recovery_point));
   }
   for (const std::string& record : inventory.rejected) {

@@ -148,7 +148,9 @@ Incident IncidentWatch::describe(const IncidentLog& log, const GroupStatus& stat
   const bool is_complete = successor != nullptr && successor->holes == 0 && !successor->sync;
   incident.kind = IncidentKind::failover;
   incident.ended.reset();
-  incident.cause = cause_of_move(move.options, failure);
+  incident.cause = move.is_former_removed
+                       ? "the primary was left out of the config, as by `godwit recover`"
+                       : cause_of_move(move.options, failure);
   incident.lost_writes = report.exact ? report.at_risk.size() : 0;
   incident.is_lossless =
       incident.lost_writes == 0 && is_complete && (report.exact || move.has_commits);

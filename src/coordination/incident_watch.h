@@ -42,7 +42,8 @@ class IncidentWatch {
   struct Move {
     MoveOptions options;
     MoveReport report;
-    bool has_commits = false;  ///< see Facts; applies to the new primary
+    bool has_commits = false;        ///< see Facts; applies to the new primary
+    bool is_former_removed = false;  ///< The config no longer has the former primary.
   };
   /// Returns the record of `move`. `status` is the group's status immediately before the move.
   [[nodiscard]] Incident describe(const IncidentLog& log, const GroupStatus& status,

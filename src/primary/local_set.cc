@@ -18,13 +18,12 @@ const RowKey kStateKey{format::RECORD, std::string(kStateRecord)};
 
 /// Sets the fields of `report` about the writes that `plan` loses. `leader` may be null.
 void describe_loss(const Succession& plan, const Leader* leader, const Peer& successor,
-                   MoveReport& report) {
+                   const IncidentLog& moves, MoveReport& report) {
   report.exact = plan.is_proven;
   report.at_risk.clear();
   if (plan.is_proven) report.lacking = 0;
   if (plan.is_proven || leader == nullptr) return;
-  if (const HybridTime applied = successor.state().applied_time; applied != HybridTime())
-    report.recovery_point = applied.wall();
+  report.recovery_point = recovery_point_of(successor, moves);
   for (const Feed& feed : leader->feeds()) {
     auto writes = &feed.target() == &successor ? FeedReport(feed).lacking_writes() : std::nullopt;
     if (!writes || writes->empty()) continue;
@@ -206,14 +205,14 @@ GroupState LocalSet::state_after(const MoveOptions& move, const Succession& plan
   MoveReport report{plan.former.empty() ? local_->name() : plan.former, plan.wanted, moves_ + 2,
                     move.kind, move.automatic};
   report.exact = plan.is_proven;
-  const HybridTime applied = find(plan.successor).value()->state().applied_time;
-  if (!report.exact && applied != HybridTime()) report.recovery_point = applied.wall();
+  if (!report.exact)
+    report.recovery_point = recovery_point_of(*find(plan.successor).value(), state_.incidents);
   GroupState state = state_;
   state.primary = report.from;
   state.count_move(move, world_.wall_now());
   state.edit(plan.wanted).is_displaced = false;
   ++state.changes;
-  const IncidentWatch::Move facts{move, report, report.exact};
+  const IncidentWatch::Move facts{move, report, report.exact, !find(report.from)};
   merge_incidents(state.incidents, {{incidents_.describe(state.incidents, before, facts)}});
   return state;
 }
@@ -376,7 +375,7 @@ Task<void> LocalSet::await_readable(const Context& context) {
   // An empty or paused store must not deny the writes of the unreachable stores.
   if (!leader && (replica().journal().received().empty() || local_->is_paused()))
     co_return fail(*obstacle_);
-  if (!leader) co_return Result<void>();
+  if (!leader || leader->has_committed()) co_return Result<void>();
   co_return co_await leader->wait_for_first_commit(context);
 }
 
@@ -507,7 +506,7 @@ Task<MoveReport> LocalSet::fail_over(const Context& context, const MoveOptions& 
   report.lacking = lost.commit.index - std::min(complete.index, lost.commit.index);
   report.write_pause = plan.is_loss ? policy().write_pause() : Duration();
   const Member& successor = *find(plan.successor).value();
-  describe_loss(plan, leader_.get(), successor, report);
+  describe_loss(plan, leader_.get(), successor, state_.incidents, report);
   if (report.exact) {
     const Context brief = context.with_timeout(1s);  // The list must not delay the failover.
     report.exact = (co_await add_missing_bodies(brief, *local_, successor, report)).has_value();
@@ -518,7 +517,7 @@ Task<MoveReport> LocalSet::fail_over(const Context& context, const MoveOptions& 
   report.epoch = moves_ + 1;
   report.write_pause = plan.is_loss ? policy().write_pause() : Duration();
   if (plan.is_proven != expected.is_proven || plan.successor != expected.successor)
-    describe_loss(plan, nullptr, *local_, report);
+    describe_loss(plan, nullptr, *local_, state_.incidents, report);
   if (!wanted_.empty()) {
     const MoveOptions patient{.to = wanted_, .patience = options.patience};
     std::ignore = co_await switch_over(context, patient, Reason::renewal);

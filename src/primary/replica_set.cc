@@ -285,6 +285,17 @@ Task<void> ReplicaSet::drain_into(const Context& context, const Peer& target) {
   co_return drained;
 }
 
+std::optional<WallTime> recovery_point_of(const Peer& store, const IncidentLog& moves) {
+  const FollowerState state = store.state();
+  if (state.applied_time == HybridTime()) return std::nullopt;
+  WallTime point = state.applied_time.wall();
+  for (const Incident& move : moves) {
+    if (move.epoch > state.complete.epoch.number / kEpochsPerPrimary)
+      point = std::min(point, move.moved);
+  }
+  return point;
+}
+
 asio::awaitable<std::shared_ptr<void>> drain_briefly(const Context& context,
                                                      std::shared_ptr<Leader> leader,
                                                      const MoveOptions& options) {

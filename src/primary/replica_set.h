@@ -182,6 +182,11 @@ class ReplicaSet : public Member::Group {
   TaskGroup loops_;
 };
 
+/// Returns the time before which `store` has all acknowledged writes, or nullopt if unknown. A
+/// frozen primary can apply further writes after a move, and still lack those of the next primary.
+[[nodiscard]] std::optional<WallTime> recovery_point_of(const Peer& store,
+                                                        const IncidentLog& moves);
+
 /// Precedes a failover. If an operator replaces a primary that works, as after an automatic
 /// failover, gives the targets a second to catch up. Writes wait while the result exists.
 /// `leader` may be null.

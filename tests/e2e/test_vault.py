@@ -151,6 +151,7 @@ def test_the_vault_alone_restores_the_service_after_an_attack(godwit, minio, vau
     access = summary(godwit, *recover, new, "second")
     with running_recovered(godwit, access, keys) as s3:
         assert state_of(s3) == before
+        assert "left out of the config" in godwit("failover", "--history", "--config", access["config"]).stdout
 
 
 def test_an_encrypted_vault_restores_large_metadata(godwit, minio, vault):

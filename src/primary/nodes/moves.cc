@@ -285,9 +285,8 @@ MoveReport NodeSet::Moves::report_of(const Move& move) const {
   if (!report.exact && report.kind == MoveKind::failover)
     report.write_pause = set_.policy().write_pause();
   for (const Peer* const store : set_.peers()) {
-    const HybridTime applied = store->state().applied_time;
-    if (store->name() == move.plan.successor && !report.exact && applied != HybridTime())
-      report.recovery_point = applied.wall();
+    if (store->name() == move.plan.successor && !report.exact)
+      report.recovery_point = recovery_point_of(*store, from_.incidents);
   }
   return report;
 }
@@ -342,7 +341,8 @@ Task<MoveReport> NodeSet::Moves::appoint(const Move& move) {
     state.successor.clear();
     state.wanted = move.plan.wanted == to ? "" : move.plan.wanted;
     set_named(state, named);
-    const IncidentWatch::Move facts{move.options, step, report.exact};
+    const bool is_removed = !std::ranges::contains(set_.config_.stores, step.from);
+    const IncidentWatch::Move facts{move.options, step, report.exact, is_removed};
     merge_incidents(state.incidents, {{set_.incidents_.describe(state.incidents, status, facts)}});
     return {};
   };

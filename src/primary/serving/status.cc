@@ -122,6 +122,11 @@ GroupStatus status_of(World& world, ReplicaSet& stores) {
     }
   }
   stores.add_roles(status);
+  for (const Peer* const store : peers) {
+    const auto target = std::ranges::find(status.targets, store->name(), &TargetStatus::name);
+    if (target != status.targets.end() && target->recovery_point)
+      target->recovery_point = recovery_point_of(*store, status.incidents);
+  }
   return status;
 }
 
