@@ -29,11 +29,15 @@ unsigned char* raw(std::array<std::byte, N>& digest) {
   return reinterpret_cast<unsigned char*>(digest.data());
 }
 
-Sha256Digest sha256_of(ByteSpan first, ByteSpan second) {
+SHA256_CTX sha256_begun_with(ByteSpan prefix) {
   SHA256_CTX context;
   SHA256_Init(&context);
-  SHA256_Update(&context, first.data(), first.size());
-  SHA256_Update(&context, second.data(), second.size());
+  SHA256_Update(&context, prefix.data(), prefix.size());
+  return context;
+}
+
+Sha256Digest sha256_ended_with(SHA256_CTX context, ByteSpan rest) {
+  SHA256_Update(&context, rest.data(), rest.size());
   Sha256Digest digest{};
   SHA256_Final(raw(digest), &context);
   return digest;
@@ -151,9 +155,14 @@ Md5Digest md5(ByteSpan bytes) {
   return hash.finish();
 }
 
-Sha256Digest sha256(ByteSpan bytes) { return sha256_of(bytes, {}); }
+Sha256Digest sha256(ByteSpan bytes) { return sha256_ended_with(sha256_begun_with(bytes), {}); }
 
-Sha256Digest hmac_sha256(ByteSpan key, ByteSpan message) {
+struct HmacSha256::Pads {
+  SHA256_CTX inner;
+  SHA256_CTX outer;
+};
+
+HmacSha256::HmacSha256(ByteSpan key) {
   constexpr std::byte kInner{0x36};
   constexpr std::byte kOuter{0x5c};
   std::array<std::byte, SHA256_CBLOCK> pad{};
@@ -163,10 +172,16 @@ Sha256Digest hmac_sha256(ByteSpan key, ByteSpan message) {
     std::ranges::copy(key, pad.begin());
   }
   for (std::byte& b : pad) b ^= kInner;
-  const Sha256Digest inner = sha256_of(pad, message);
+  const SHA256_CTX inner = sha256_begun_with(pad);
   for (std::byte& b : pad) b ^= kInner ^ kOuter;
-  return sha256_of(pad, inner);
+  pads_ = std::make_shared<const Pads>(inner, sha256_begun_with(pad));
 }
+
+Sha256Digest HmacSha256::of(ByteSpan message) const {
+  return sha256_ended_with(pads_->outer, sha256_ended_with(pads_->inner, message));
+}
+
+Sha256Digest hmac_sha256(ByteSpan key, ByteSpan message) { return HmacSha256(key).of(message); }
 
 std::array<std::byte, 20> hmac_sha1(ByteSpan key, ByteSpan message) {
   std::array<std::byte, 20> digest{};
@@ -187,11 +202,13 @@ std::string to_hex(ByteSpan bytes) {
 }
 
 std::optional<std::string> from_hex(std::string_view hex) {
-  if (hex.size() % 2 != 0 || hex.find_first_not_of("0123456789abcdef") != std::string_view::npos)
-    return std::nullopt;
-  std::string bytes;
-  for (; !hex.empty(); hex.remove_prefix(2))
-    bytes += static_cast<char>(hex_value(hex[0]) * 16 + hex_value(hex[1]));
+  const auto is_digit = [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); };
+  if (hex.size() % 2 != 0 || !std::ranges::all_of(hex, is_digit)) return std::nullopt;
+  std::string bytes(hex.size() / 2, '\0');
+  for (char& byte : bytes) {
+    byte = static_cast<char>(hex_value(hex[0]) * 16 + hex_value(hex[1]));
+    hex.remove_prefix(2);
+  }
   return bytes;
 }
 

@@ -76,7 +76,18 @@ class Sha {
 
 [[nodiscard]] Md5Digest md5(ByteSpan bytes);
 [[nodiscard]] Sha256Digest sha256(ByteSpan bytes);
-/// Computes HMAC-SHA256 (RFC 2104).
+/// Computes HMAC-SHA256 (RFC 2104) with one key, whose two blocks are hashed only once.
+/// Thread-safe.
+class HmacSha256 {
+ public:
+  explicit HmacSha256(ByteSpan key);
+  [[nodiscard]] Sha256Digest of(ByteSpan message) const;
+
+ private:
+  struct Pads;
+  std::shared_ptr<const Pads> pads_;
+};
+/// Computes one HMAC-SHA256.
 [[nodiscard]] Sha256Digest hmac_sha256(ByteSpan key, ByteSpan message);
 /// Computes HMAC-SHA1, for legacy protocols.
 [[nodiscard]] std::array<std::byte, 20> hmac_sha1(ByteSpan key, ByteSpan message);

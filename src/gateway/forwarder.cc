@@ -141,15 +141,16 @@ S3Task<std::string> view_of(const Call& call) {
   co_return std::string(as_text(sha256(as_bytes(packer.take()))));
 }
 
-/// Returns the only group that `request` uses, or null. Also returns null if this node has yet to
-/// learn whether a bucket exists, which it does by executing the request.
+/// Returns the only group that `request` uses, if that group has other nodes. Returns null if this
+/// node has yet to learn whether a bucket exists, which it does by executing the request.
 const objects::Group* Forwarder::group_of(const Request& request) const {
   const Config& config = registry_.config();
   const std::string name = request.bucket.empty()
                                ? config.new_buckets_in
                                : registry_.buckets().location_of(request.bucket).group;
   const auto found = registry_.groups().find(name);
-  if (found == registry_.groups().end()) return nullptr;
+  if (found == registry_.groups().end() || found->second.replicas->requests() == nullptr)
+    return nullptr;
   for (const std::string& bucket : buckets_in(request)) {
     if (!registry_.buckets().is_current(bucket)) return nullptr;
     if (bucket != request.bucket && registry_.buckets().location_of(bucket).group != name)
@@ -161,8 +162,9 @@ const objects::Group* Forwarder::group_of(const Request& request) const {
 S3Task<bool> Forwarder::forward(const Call& call, const Route& route) {
   const std::optional<RequestKind> kind = kind_to_forward(call, route);
   const objects::Group* const target = kind ? group_of(call.request) : nullptr;
-  const group::RequestChannel* const channel = target ? target->replicas->requests() : nullptr;
-  if (channel == nullptr || !channel->should_forward(*kind)) co_return false;
+  if (target == nullptr) co_return false;
+  const group::RequestChannel* const channel = target->replicas->requests();
+  if (!channel->should_forward(*kind)) co_return false;
   if (has_customer_key(call.request)) co_return false;  // the key never leaves this region
   if (call.may_be_local && channel->has_local_store(*kind)) co_return false;
   const S3Result<std::string> view = co_await view_of(call);

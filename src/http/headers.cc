@@ -29,7 +29,7 @@ bool is_field_value(std::string_view value) {
 
 std::optional<std::string_view> Headers::find(std::string_view name) const {
   for (const Field& field : fields_) {
-    if (equals_ignoring_case(field.first, name)) return field.second;
+    if (field.first == name || equals_ignoring_case(field.first, name)) return field.second;
   }
   return std::nullopt;
 }

@@ -299,7 +299,8 @@ asio::awaitable<bool> AsioServer::serve_request(ServerConnection& connection) {
   head.peer = connection.peer;
   listener_.identify_client(head);
   ServerExchange exchange(connection, parser, std::move(head), stopping_.token());
-  co_await exchange.continue_empty_body();
+  // Without "100 Continue" for an empty body, botocore hangs on its next request.
+  if (parser.is_done() && parser.expects_continue()) (void)co_await exchange.send_continue();
   co_await handler_(exchange);
   if (!exchange.has_responded()) {
     ServerResponse missing = options_.refuse(500, "the handler sent no response");

@@ -335,11 +335,6 @@ Task<void> ServerExchange::send_continue() {
   return connection_.write(as_bytes("HTTP/1.1 100 Continue\r\n\r\n"));
 }
 
-/// Sends "100 Continue" even for an empty body. Otherwise botocore hangs on its next request.
-asio::awaitable<void> ServerExchange::continue_empty_body() {
-  if (parser_.is_done() && parser_.expects_continue()) (void)co_await send_continue();
-}
-
 Task<std::size_t> ServerExchange::read(MutableByteSpan into) {
   const bool is_awaited = !continued_ && !body_aborted_ && parser_.expects_continue();
   if (is_awaited) GODWIT_CO_CHECK(co_await send_continue());
@@ -431,7 +426,6 @@ Task<void> ServerExchange::end() {
 }
 
 asio::awaitable<void> ServerExchange::discard_body() {
-  if (parser_.is_done()) co_return;
   const MonoTime deadline =
       connection_.world.mono_now() + std::min(kMaxDrainTime, connection_.options.idle_timeout);
   std::string piece(kReadSize, '\0');
@@ -450,7 +444,7 @@ asio::awaitable<bool> ServerExchange::finish() {
   connection_.end_request();
   if (state_ != State::ended) co_return false;
   // A client that is still waiting for "100 Continue" sends no body.
-  if (!parser_.expects_continue() || continued_) co_await discard_body();
+  if (!parser_.is_done() && (!parser_.expects_continue() || continued_)) co_await discard_body();
   const bool may_follow = next_ == Next::keep && parser_.is_done();
   co_return may_follow;
 }

@@ -176,15 +176,14 @@ class ServerExchange final : public Exchange {
     connection_.stream->interrupt();
   }
 
-  /// Sends "100 Continue" if the client expects it for an empty body. Call before the handler.
-  [[nodiscard]] asio::awaitable<void> continue_empty_body();
+  /// Sends "100 Continue". A read of the body does so by itself.
+  [[nodiscard]] Task<void> send_continue();
   /// Call after the handler. Returns true if the connection can be reused.
   [[nodiscard]] asio::awaitable<bool> finish();
 
  private:
   enum class State : std::uint8_t { waiting, streaming, ended, broken };
   [[nodiscard]] Task<void> write_in_pieces(ByteSpan bytes);
-  [[nodiscard]] Task<void> send_continue();
   /// Reads part of the body, waiting at most `limit`. Returns 0 at the end of the body.
   [[nodiscard]] Task<std::size_t> read_piece(MutableByteSpan into, Duration limit);
   /// Discards the unread request body, within time and size limits. See `ServerConnection::drain`.

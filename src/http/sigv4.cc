@@ -54,10 +54,10 @@ std::string canonical_request(const SigningInput& input, std::string& signed_hea
   text.append(input.method).append("\n").append(input.path).append("\n");
   append_query(text, input.query);
   text += '\n';
-  std::vector<Pair> headers = input.headers;
-  if (!std::ranges::is_sorted(headers, {}, &Pair::first)) {
-    std::ranges::stable_sort(headers, {}, &Pair::first);
-  }
+  std::vector<Pair> sorted;
+  if (!std::ranges::is_sorted(input.headers, {}, &Pair::first))
+    std::ranges::stable_sort(sorted = input.headers, {}, &Pair::first);
+  const std::vector<Pair>& headers = sorted.empty() ? input.headers : sorted;
   signed_headers.reserve(kUsualText);
   for (std::size_t i = 0; i < headers.size(); ++i) {
     // Repeated headers are joined into one line, in their original order.
@@ -76,15 +76,14 @@ std::string canonical_request(const SigningInput& input, std::string& signed_hea
   return text;
 }
 
-const Sha256Digest& Signer::key_for(const Credentials& credentials, std::string_view date) {
-  if (key_date_ == date && key_secret_ == credentials.secret_key) return key_;
+const HmacSha256& Signer::key_for(const Credentials& credentials, std::string_view date) {
+  if (key_ && key_date_ == date && key_secret_ == credentials.secret_key) return *key_;
   key_date_ = date;
   key_secret_ = credentials.secret_key;
   const Sha256Digest day = hmac_sha256(as_bytes("AWS4" + key_secret_), as_bytes(date));
   const Sha256Digest region = hmac_sha256(day, as_bytes(region_));
   const Sha256Digest service = hmac_sha256(region, as_bytes(service_));
-  key_ = hmac_sha256(service, as_bytes("aws4_request"));
-  return key_;
+  return key_.emplace(hmac_sha256(service, as_bytes("aws4_request")));
 }
 
 std::string& Signer::append_scope(std::string& to, std::string_view time) const {
@@ -99,7 +98,7 @@ std::string Signer::signature(const Credentials& credentials, std::string_view r
   to_sign.reserve(kUsualText);
   to_sign.append("AWS4-HMAC-SHA256\n").append(time).append("\n");
   append_scope(to_sign, time).append("\n").append(to_hex(sha256(as_bytes(request))));
-  return to_hex(hmac_sha256(key_for(credentials, time.substr(0, kDateSize)), as_bytes(to_sign)));
+  return to_hex(key_for(credentials, time.substr(0, kDateSize)).of(as_bytes(to_sign)));
 }
 
 std::string Signer::signature(const Credentials& credentials, const SigningInput& input) {
@@ -163,7 +162,7 @@ std::string ChunkSigner::sign_trailer(std::string_view trailer) {
 }
 
 std::string ChunkSigner::chain(const std::string& to_sign) {
-  previous_ = to_hex(hmac_sha256(key_, as_bytes(to_sign)));
+  previous_ = to_hex(key_.of(as_bytes(to_sign)));
   return previous_;
 }
 

@@ -46,7 +46,7 @@ inline constexpr std::string_view kUnsignedChunksTrailer = "STREAMING-UNSIGNED-P
 /// Multiple Chunks".
 class ChunkSigner {
  public:
-  ChunkSigner(const Sha256Digest& key, std::string time, std::string scope, std::string seed)
+  ChunkSigner(const HmacSha256& key, std::string time, std::string scope, std::string seed)
       : key_(key), time_(std::move(time)), scope_(std::move(scope)), previous_(std::move(seed)) {}
 
   /// Returns the signature of the next chunk. The last chunk must be empty.
@@ -59,7 +59,7 @@ class ChunkSigner {
  private:
   [[nodiscard]] std::string chain(const std::string& to_sign);
 
-  Sha256Digest key_;
+  HmacSha256 key_;
   std::string time_;
   std::string scope_;
   std::string previous_;
@@ -91,13 +91,13 @@ class Signer {
   std::string& append_scope(std::string& to, std::string_view time) const;
   [[nodiscard]] std::string signature(const Credentials& credentials, std::string_view request,
                                       std::string_view time);
-  [[nodiscard]] const Sha256Digest& key_for(const Credentials& credentials, std::string_view date);
+  [[nodiscard]] const HmacSha256& key_for(const Credentials& credentials, std::string_view date);
 
   std::string region_;
   std::string service_;
   std::string key_date_;
   std::string key_secret_;
-  Sha256Digest key_{};
+  std::optional<HmacSha256> key_;
 };
 
 /// Formats a time for `X-Amz-Date`: "20130524T000000Z".

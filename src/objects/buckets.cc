@@ -205,7 +205,7 @@ S3Task<void> Buckets::check_exists(const std::string& name, const Bucket& bucket
 S3Task<Bucket> Buckets::find(const std::string& name, const RequestId& request_id) {
   const BucketLocation location = config_.location_of(name);
   if (location.group.empty() || !check_bucket_name(name)) co_return no_bucket(name);
-  GODWIT_CO_TRY(Bucket bucket, resolve(location, request_id));
+  GODWIT_CO_TRY(Bucket && bucket, resolve(location, request_id));
   RecordFolder& records = records_.at(location.group);
   if (!records.is_loaded()) GODWIT_CO_CHECK(co_await records.wait_until_loaded());
   const bool is_configured = config_.buckets.contains(name);

@@ -20,15 +20,21 @@ constexpr char kLocations = 'l';
 constexpr char kPending = 'p';
 constexpr char kUsage = 'u';
 constexpr char kEpochs = 'e';
-constexpr std::string_view kSequence = "n";
-constexpr std::string_view kCheckpoint = "c";
-constexpr std::string_view kUnconfirmed = "U";
+constexpr const char* kSequence = "n";
+constexpr const char* kCheckpoint = "c";
+constexpr const char* kUnconfirmed = "U";
 constexpr Bytes kBlockSize = kMiB;
 
 std::string table_prefix(format::Table table) { return {kRows, static_cast<char>(table)}; }
-std::string key_of(const RowKey& row) { return table_prefix(row.table) + row.name(); }
-std::string key_of(const format::Row& row) { return key_of(RowKey::of(row)); }
-std::string pending_prefix(const std::string& key) { return kPending + key + '\0'; }
+std::string key_of(const RowKey& row) {
+  return concatenated({table_prefix(row.table), row.key, kNul, row.subkey});
+}
+std::string key_of(const format::Row& row) {
+  return concatenated({table_prefix(row.table()), row.key(), kNul, row.subkey()});
+}
+std::string pending_key(std::string_view key, std::string_view id) {
+  return concatenated({{&kPending, 1}, key, kNul, id});
+}
 
 bool is_in_final_place(const Location& body) {
   if (body.is_damaged()) return false;
@@ -147,7 +153,7 @@ Result<std::vector<Location>> find_pending(kv::Database& database, PendingKeys& 
     GODWIT_CHECK(database.walk(all, prefix_upper_bound(all), add));
     pending.is_loaded = true;
   }
-  const std::string prefix = pending_prefix(key);
+  const std::string prefix = pending_key(key, "");
   std::vector<Location> bodies;
   for (auto name = pending.keys.lower_bound(prefix);
        name != pending.keys.end() && name->starts_with(prefix); ++name) {
@@ -156,6 +162,12 @@ Result<std::vector<Location>> find_pending(kv::Database& database, PendingKeys& 
     GODWIT_TRY(bodies.emplace_back(), parse_value<Location>(*value));
   }
   return bodies;
+}
+
+/// Returns true if passing `next` overwrites all that passing `entry` would record.
+bool supersedes(const format::Entry& next, const format::Entry& entry) {
+  return !next.continues() && entry.kind() != format::Entry::JUMP &&
+         from_message(next.position()).epoch == from_message(entry.position()).epoch;
 }
 
 /// Returns the database keys that applying `entries` reads.
@@ -187,7 +199,7 @@ Result<std::optional<std::string>> CatalogRows::get(const std::string& key) cons
 Result<OptionalRow> CatalogRows::find(const RowKey& key) const {
   GODWIT_TRY(const auto value, get(key_of(key)));
   if (!value) return std::nullopt;
-  GODWIT_TRY(format::StoredRow stored, parse_value<format::StoredRow>(*value));
+  GODWIT_TRY(auto&& stored, parse_value<format::StoredRow>(*value));
   return std::move(*stored.mutable_row());
 }
 
@@ -245,8 +257,8 @@ class Catalog::Transaction {
     return parse_if_present<Message>(value);
   }
 
-  void set(std::string_view key, std::optional<std::string> value) {
-    changes_.insert_or_assign(std::string(key), std::move(value));
+  void set(std::string key, std::optional<std::string> value) {
+    changes_.insert_or_assign(std::move(key), std::move(value));
   }
 
   /// Replaces the location `old`.
@@ -254,7 +266,7 @@ class Catalog::Transaction {
     std::string value = body.SerializeAsString();
     // The delete of an absent key would slow the later scans.
     if (body.is_pending() || (old && old->is_pending())) {
-      set(pending_prefix(body.key()) + body.id(),
+      set(pending_key(body.key(), body.id()),
           body.is_pending() ? std::optional(value) : std::nullopt);
     }
     set(kLocations + body.id(), std::move(value));
@@ -269,21 +281,22 @@ class Catalog::Transaction {
     if (!body) return {};
     usage_changes_[std::string(kMissingUsage)].subtract(missing_usage_of(body));
     set(kLocations + id, std::nullopt);
-    set(pending_prefix(body->key()) + id, std::nullopt);
+    set(pending_key(body->key(), id), std::nullopt);
     return {};
   }
 
   /// Writes or deletes a row, and returns the previous row.
   [[nodiscard]] Result<OptionalRow> replace(const format::StoredRow& stored) {
     const format::Row& row = stored.row();
-    const std::string key = key_of(row);
-    GODWIT_TRY(auto old, get<format::StoredRow>(key));
+    std::string key = key_of(row);
+    GODWIT_TRY(auto&& old, get<format::StoredRow>(key));
     for (std::string& prefix : usage_prefixes(row)) {
       Usage& change = usage_changes_[std::move(prefix)];
       if (old) change.subtract(usage_of(old->row()));
       if (!row.is_tombstone()) change.add(usage_of(row));
     }
-    set(key, row.is_tombstone() ? std::nullopt : std::optional(stored.SerializeAsString()));
+    set(std::move(key),
+        row.is_tombstone() ? std::nullopt : std::optional(stored.SerializeAsString()));
     if (!old) return std::nullopt;
     return std::move(*old->mutable_row());
   }
@@ -377,7 +390,7 @@ class Catalog::Transaction {
   [[nodiscard]] Result<void> assign_role(const format::Row& row, const Committed* source,
                                          std::vector<std::string>& keys) {
     const format::Body& content = row.body();
-    GODWIT_TRY(const std::optional<Location> old, get<Location>(kLocations + content.id()));
+    GODWIT_TRY(const auto& old, get<Location>(kLocations + content.id()));
     Location body = old ? *old : first_location(content);
     body.set_role(Location::OBSOLETE);
     body.set_is_pending(true);
@@ -503,8 +516,11 @@ Task<std::vector<std::string>> Catalog::apply(const Context& context,
       GODWIT_CHECK(transaction.apply(entries.subspan(first, end - first), keys));
       first = end;
     }
-    for (const Committed* const piece : passed) {
-      if (!piece->entry.continues()) GODWIT_CHECK(transaction.pass(piece->entry));
+    for (std::size_t i = 0; i < passed.size(); ++i) {
+      const format::Entry& entry = passed[i]->entry;
+      if (entry.continues() || (i + 1 < passed.size() && supersedes(passed[i + 1]->entry, entry)))
+        continue;
+      GODWIT_CHECK(transaction.pass(entry));
     }
     return {};
   }));
@@ -559,7 +575,7 @@ Task<void> Catalog::relocate(const Context& context, std::span<const Location> b
                              std::span<const Location> forgotten) {
   co_return co_await transact_together(context, [&](Transaction& transaction) -> Result<void> {
     for (Location body : bodies) {
-      GODWIT_TRY(const auto known, transaction.get<Location>(kLocations + body.id()));
+      GODWIT_TRY(const auto& known, transaction.get<Location>(kLocations + body.id()));
       if (is_revived(body, known)) body = with_name_of(body, *known);
       body.set_role(known ? known->role() : Location::OBSOLETE);
       if (has_place(body)) body.set_is_missing(false);

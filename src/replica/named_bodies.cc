@@ -114,6 +114,7 @@ Task<bool> NamedBodies::may_revive(const Context& context,
     if (!is_received) continue;
     visit_ids(piece->entry, [&](const std::string& id) {
       const Named& named = named_.at(id);
+      // An entry that revives an inline body marks that body as optional, or is a jump.
       const bool is_inline = named.staged && named.staged->is_inline();
       // No pass runs for a key while a staged body has its name.
       const bool has_name = named.staged && named.staged->location.has_name();

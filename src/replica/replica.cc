@@ -525,14 +525,22 @@ Task<GetResult> Replica::resume(Context context, format::Body content, Location 
   co_return other ? std::move(other) : fail(std::move(damage));
 }
 
-Task<Replica::Object> Replica::head(const Context& context, RowFinder find) {
+Task<Head> Replica::head(const Context& context, const RowFinder& find) {
+  GODWIT_CO_CHECK(check_readable());
+  GODWIT_CO_TRY(const OptionalRow& found, co_await catalog_.read(context, std::cref(find)));
+  if (!found || found->attributes().is_delete_marker()) co_return no_such_object();
+  if (found->body().adopted_etag().empty())
+    co_return Head{info_of(*found), version_of(*found, options_.region), options_.store};
+  // Another program's object keeps its own metadata.
   const Access describe = [&](const format::Row& row, const Location& body) -> Task<GetResult> {
     if (row.body().adopted_etag().empty()) co_return GetResult();
     Result<ObjectInfo> stored = co_await bodies_->head(context, body);
     if (stored) co_return GetResult{*std::move(stored)};
     co_return co_await or_elsewhere(context, fail(std::move(stored).error()), row, body, {});
   };
-  co_return co_await read(context, std::move(find), describe);
+  GODWIT_CO_TRY(Object object, co_await read(context, find, describe));
+  co_return Head{std::move(object.content.info), version_of(object.row, options_.region),
+                 options_.store};
 }
 
 /// Replaces the failure `own` by another store's copy. A body that has vanished is left to `read`,

@@ -2,6 +2,7 @@
 
 #include <memory>
 
+#include "godwit/operations.h"
 #include "replica/checkpointer.h"
 #include "replica/importer.h"
 #include "replica/stager.h"
@@ -107,7 +108,7 @@ class Replica {
                                           const std::optional<ByteRange>& range,
                                           OnDamage on_damage = OnDamage::repair);
   /// Like `get`, without the body. Makes a request only for another program's object.
-  [[nodiscard]] Task<Object> head(const Context& context, RowFinder find);
+  [[nodiscard]] Task<Head> head(const Context& context, const RowFinder& find);
 
   /// Checks that the store responds within `timeout`. Rewrites a log that has lost a part.
   [[nodiscard]] Task<void> check_store(const Context& context, Duration timeout);

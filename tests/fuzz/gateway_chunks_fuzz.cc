@@ -9,7 +9,7 @@ using namespace godwit;
 
 /// Returns the body and the trailer, or nullopt if the input is rejected.
 std::optional<std::string> decode(std::string frames, std::size_t step, bool is_signed) {
-  const http::ChunkSigner signer({}, "time", "scope", "seed");
+  const http::ChunkSigner signer(HmacSha256(Sha256Digest{}), "time", "scope", "seed");
   gateway::ChunkDecoder decoder(is_signed ? std::optional(signer) : std::nullopt);
   const MutableByteSpan all = std::as_writable_bytes(std::span(frames));
   std::string body;

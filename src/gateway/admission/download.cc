@@ -67,9 +67,10 @@ S3Task<http::ServerResponse> Download::send_body(http::ServerResponse response, 
 
 S3Task<http::ServerResponse> Download::send_head(http::ServerResponse response, Bytes size) const {
   const http::ResponseLength announced{size};
-  GODWIT_CO_CHECK(map_send_error(co_await holder.exchange.begin(response, announced)));
+  const unsigned status = response.status;
+  GODWIT_CO_CHECK(map_send_error(co_await holder.exchange.begin(std::move(response), announced)));
   GODWIT_CO_CHECK(map_send_error(co_await holder.exchange.end()));
-  co_return response;
+  co_return http::ServerResponse{.status = status};
 }
 
 }  // namespace godwit::gateway

@@ -229,8 +229,10 @@ S3Result<const Route*> find_route(const Request& request) {
              is_selected(candidate.selector);
     });
   };
-  const auto* route =
-      find([&](std::string_view name) { return !name.empty() && request.query.contains(name); });
+  const auto* route = kRoutes.end();
+  if (!request.query.empty())
+    route =
+        find([&](std::string_view name) { return !name.empty() && request.query.contains(name); });
   if (route == kRoutes.end()) route = find([](std::string_view name) { return name.empty(); });
   if (route == kRoutes.end()) {
     return refuse(kNotImplemented,

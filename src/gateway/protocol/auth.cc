@@ -27,9 +27,11 @@ constexpr std::chrono::seconds kMaxPresignedLifetime = std::chrono::days(7);
 /// Parses "20130524T000000Z".
 std::optional<WallTime> parse_amz_date(std::string_view text) {
   if (text.size() != 16) return std::nullopt;
-  std::string iso_8601(text);
-  iso_8601.insert(13, ":").insert(11, ":").insert(6, "-").insert(4, "-");
-  return s3::parse_timestamp(iso_8601);
+  constexpr std::string_view kLayout = "....-..-.....:..:...";
+  std::array<char, kLayout.size()> iso_8601{};
+  auto next = text.begin();
+  std::ranges::transform(kLayout, iso_8601.begin(), [&](char c) { return c == '.' ? *next++ : c; });
+  return s3::parse_timestamp(std::string_view(iso_8601));
 }
 
 /// Returns one value from "NAME=VALUE, NAME=VALUE". `name` includes the '='.

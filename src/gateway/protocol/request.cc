@@ -110,9 +110,9 @@ S3Result<Request> parse_request(const http::RequestHead& head, std::string_view 
   Request request{
       .method = head.method, .host = std::string(host), .raw_path = std::string(raw_path)};
   GODWIT_TRY(const std::string path, decoded(raw_path.substr(1), Plus::itself));
-  ObjectName name{bucket_of_host(host, domain), path};
-  request.is_bucket_in_host = !name.bucket.empty();
-  if (!request.is_bucket_in_host) name = split_name(path);
+  std::string bucket = bucket_of_host(host, domain);
+  request.is_bucket_in_host = !bucket.empty();
+  ObjectName name = bucket.empty() ? split_name(path) : ObjectName{std::move(bucket), path};
   if (name.bucket.empty() && !path.empty())
     return refuse(kInvalidUri, "the path has no bucket name");
   request.bucket = std::move(name.bucket);

@@ -452,7 +452,7 @@ Task<format::Row> PrimaryGroup::prepare_content(const Context& context, Leader& 
     const bool is_current = !options.imported;
     std::optional<transfer::Origin>& origin = bytes.rest.origin;
     if (origin) GODWIT_CO_CHECK(co_await resolve_origin(context, replica(), bytes.rest));
-    GODWIT_CO_TRY(StagedBody body,
+    GODWIT_CO_TRY(StagedBody && body,
                   co_await leader.stage(context, key, options.metadata, bytes, mode, is_current));
     *content.mutable_body() = body.body;
     if (origin) content.mutable_body()->set_origin_id(origin->body_id);
@@ -515,7 +515,7 @@ Task<group::ReadResult> PrimaryGroup::read(const Context& context, const std::st
     co_return no_such_object();
   };
   GODWIT_CO_TRY(
-      Replica::Object object,
+      Replica::Object && object,
       co_await source->replica()->get(context, find, options.range,
                                       targets.empty() && cache == nullptr ? nullptr : preferred));
   if (server == source && !is_cached && object.row.has_body() && options.from.empty() &&
@@ -556,12 +556,10 @@ Task<group::ReadResult> PrimaryGroup::get(const Context& context, const std::str
 
 Task<Head> PrimaryGroup::head(const Context& context, const std::string& key,
                               const ReadOptions& options) {
-  GODWIT_CO_TRY(RowFinder find, finder_of(key));
+  GODWIT_CO_TRY(const RowFinder& find, finder_of(key));
   if (must_refresh(key, true)) GODWIT_CO_CHECK(co_await refresh(context, key));
   GODWIT_CO_TRY(const Member* const source, co_await source_of(context, key, options));
-  GODWIT_CO_TRY(Replica::Object object, co_await source->replica()->head(context, std::move(find)));
-  co_return Head{std::move(object.content.info),
-                 version_of(object.row, source->options().replica.region), source->name()};
+  co_return co_await source->replica()->head(context, find);
 }
 
 std::unique_ptr<Listing> PrimaryGroup::list(const ListOptions& range, const ReadOptions& options) {

@@ -14,7 +14,7 @@
 namespace godwit::replica {
 
 std::string bucket_key(std::string_view name) {
-  return fmt::format("{}{}/{}", kSystemKeys, kBucketFolder, name);
+  return concatenated({kSystemKeys, kBucketFolder, "/", name});
 }
 
 std::string new_bucket_record(std::uint32_t epoch, HybridTime time, const std::string& pointer) {

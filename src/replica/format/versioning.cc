@@ -198,14 +198,15 @@ std::string history_search(std::string_view key, std::string_view id) {
 }
 
 std::string policy_key(std::string_view prefix) {
-  const std::string folder = fmt::format("{}{}/", kSystemKeys, kPolicyFolder);
-  if (prefix.empty()) return folder + "group";
-  return fmt::format("{}in-{}", folder, prefix.substr(0, prefix.size() - 1));
+  if (prefix.empty()) return concatenated({kSystemKeys, kPolicyFolder, "/group"});
+  return concatenated({kSystemKeys, kPolicyFolder, "/in-", prefix.substr(0, prefix.size() - 1)});
 }
 
 std::vector<std::string> policy_keys_of(std::string_view key) {
   if (!kind_of(key).is_user_data) return {};
-  std::vector<std::string> keys{policy_key("")};
+  std::vector<std::string> keys;
+  keys.reserve(2);
+  keys.push_back(policy_key(""));
   const std::string_view segment = first_segment(key);
   // The object "NAME/" stands for the bucket itself, and has no versions.
   const bool is_in_bucket = !segment.empty() && segment != key;

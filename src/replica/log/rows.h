@@ -5,10 +5,13 @@
 #include <string_view>
 
 #include "base/result.h"
+#include "base/text.h"
 #include "replica/log/log.pb.h"
 
 // The rows of a group, as a decision reads them. log.proto describes the tables.
 namespace godwit::log {
+
+inline constexpr std::string_view kNul{"\0", 1};
 
 struct RowKey {
   format::Table table = format::OBJECT;
@@ -19,13 +22,13 @@ struct RowKey {
     return {row.table(), row.key(), row.subkey()};
   }
   /// Returns the row's *name*, by which a table is sorted. No key contains a NUL.
-  [[nodiscard]] std::string name() const { return key + '\0' + subkey; }
+  [[nodiscard]] std::string name() const { return concatenated({key, kNul, subkey}); }
 };
 
 /// Identifies a row, and sorts like the catalog.
 using RowId = std::pair<format::Table, std::string>;
 [[nodiscard]] inline RowId id_of(const format::Row& row) {
-  return {row.table(), RowKey::of(row).name()};
+  return {row.table(), concatenated({row.key(), kNul, row.subkey()})};
 }
 
 /// Returns a row of `entry` as a catalog keeps it: with the position and the time of its change.

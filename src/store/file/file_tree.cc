@@ -7,6 +7,7 @@
 #include <cctype>
 #include <utility>
 
+#include "base/text.h"
 #include "store/byte_metadata.h"
 #include "store/escaping/escaped_name.h"
 #include "store/file/file_beside.h"
@@ -217,7 +218,7 @@ Tree::Tree(Disk& disk, const TreeOptions& options)
                  [this] { return sync_names(own_path("unflushed")); }) {}
 
 std::string Tree::own_path(const std::string& name) const {
-  return fmt::format("{}/{}/{}", options_.root, kOwnDirectory, name);
+  return concatenated({options_.root, "/", kOwnDirectory, "/", name});
 }
 
 Result<void> Tree::check_root() const {

@@ -10,7 +10,8 @@ namespace godwit::s3 {
 namespace {
 
 http::ChunkSigner some_signer() {
-  return {Sha256Digest{}, "20260101T000000Z", "20260101/r/s3/aws4_request", std::string(64, '0')};
+  return {HmacSha256(Sha256Digest{}), "20260101T000000Z", "20260101/r/s3/aws4_request",
+          std::string(64, '0')};
 }
 
 Result<std::string> read_whole(Body& body) {
