@@ -1,6 +1,6 @@
-"""Holds the system calls and the written bytes of common requests, so that no feature erodes them.
+"""Holds the work of common requests, so that no feature erodes it.
 
-A count is the minimum of sequential requests, because background work only adds calls. On a busy
+A count of system calls is the minimum of sequential requests, because background work only adds calls. On a busy
 machine, the periodic checks of the store coincide with most requests.
 `scripts/bench servers --only calls bytes` counts every call, with concurrent clients.
 """
@@ -12,6 +12,7 @@ import time
 
 import pytest
 
+from support.callgrind import profile_requests, work_in
 from support.gateway import MIB, Gateway, client_of, noise
 from support.wait import eventually
 from support.work import bytes_written_for_version
@@ -86,6 +87,18 @@ def test_small_requests_keep_their_numbers_of_system_calls(gateway):
     check(put, 16, fsyncs=1)
     check(put, 16, fsyncs=1)
     check(delete, 14, fsyncs=1)
+
+
+@pytest.mark.release
+def test_small_requests_keep_their_numbers_of_instructions_and_allocations(build, godwit, tmp_path):
+    """The limits of the writes are above their targets (decision 89), and vary with the batches."""
+    if build.name != "release":
+        pytest.skip("the counts are those of the release build")
+    limits = {"PUT": (600_000, 650), "HEAD": (105_000, 115), "GET": (200_000, 235), "DELETE": (520_000, 600)}
+    for method, profile in profile_requests(godwit, tmp_path, requests=800):
+        work, (instructions, allocations) = work_in(profile, 800), limits[method]
+        assert instructions / 2 < work.instructions <= instructions, (method, work)
+        assert allocations / 2 < work.allocations <= allocations, (method, work)
 
 
 @pytest.mark.parametrize("is_versioned", [False, True])
