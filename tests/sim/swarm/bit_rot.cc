@@ -129,7 +129,9 @@ asio::awaitable<bool> BitRot::has_good_copy(const ListEntry& object) {
     co_return false;
   // A store discards a staged copy if it falls behind before it has applied the entry.
   const auto is_recorded_twice = [this](const std::string& id) {
-    return id.empty() || count_recorded_copies(cluster_, id) >= 2;
+    // A store that leaves the group takes its copy along.
+    const std::size_t leaving = plan_.has(Ingredient::leaving) ? 1 : 0;
+    return id.empty() || count_recorded_copies(cluster_, id) >= 2 + leaving;
   };
   if (object.key.starts_with(kSpareKeys)) {
     if (!is_recorded_twice(object.key.substr(object.key.rfind('-') + 1))) co_return false;

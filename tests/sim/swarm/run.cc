@@ -572,9 +572,7 @@ class Run {
     std::string reporter;
     const DamageOf damage_of = [this](const std::string& store) {
       // Without a primary, a version that `keep_versions` retains belongs to one store.
-      // A store that leaves the group can take the only intact copy along.
-      const bool may_be_unique = (!plan_.has_primary() && plan_.has(Ingredient::keep_versions)) ||
-                                 plan_.has(Ingredient::leaving);
+      const bool may_be_unique = !plan_.has_primary() && plan_.has(Ingredient::keep_versions);
       if (rot_.has_struck(store))
         return rot_.has_struck_refused_key() || may_be_unique ? Damage::lasting
                                                               : Damage::repairable;
