@@ -82,7 +82,7 @@ def test_a_store_error_names_the_store_the_key_and_the_request(daemon, godwit, t
     for store in "abc":
         break_store(tmp_path / store)
     failed = godwit("cp", "g:k", ".", "--json", expect=4)
-    error = json.loads(failed.stdout)
+    error = json.loads(failed.stdout.splitlines()[-1])  # The retries precede the error.
     assert error["error"]["store"] == f"file://{tmp_path / primary}"
     assert error["key"] == "k"
     assert failed.stderr.endswith(f" [request {error['request_id']}]\n")
