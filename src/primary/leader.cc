@@ -570,11 +570,13 @@ Task<void> Leader::protect(const Context& context, std::uint64_t index, const st
     return !feed->is_in_sync() && !is_arriving;
   });
   targets.count = targets.feeds.size();
-  const Result<void> copied = co_await wait_for_copies(context, targets, index, bucket);
-  if (!copied && stop_.token().cancelled()) co_return fail(primary_has_moved());
+  std::ignore = co_await wait_for_copies(context, targets, index, bucket);
   for (Feed& feed : feeds_) {
-    if (!feed.has(index, bucket))
-      feed.status.missed_protection = std::max(feed.status.missed_protection, index);
+    if (feed.has(index, bucket)) continue;
+    // A failing primary must not disqualify the targets that are about to replace that primary.
+    if (stop_.token().cancelled() || !parts_.primary.is_available())
+      co_return fail(primary_has_moved());
+    feed.status.missed_protection = std::max(feed.status.missed_protection, index);
   }
   changed_.notify_all();
   GODWIT_CO_CHECK(co_await wait_until(context, [&] {
