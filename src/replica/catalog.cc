@@ -24,6 +24,8 @@ constexpr const char* kSequence = "n";
 constexpr const char* kCheckpoint = "c";
 constexpr const char* kUnconfirmed = "U";
 constexpr Bytes kBlockSize = kMiB;
+/// A remote database sends this many rows, even if only the first of them fit into a block.
+constexpr std::size_t kBlockRows = 4096;
 
 std::string table_prefix(format::Table table) { return {kRows, static_cast<char>(table)}; }
 std::string key_of(const RowKey& row) {
@@ -686,7 +688,7 @@ Task<format::Block> Catalog::dump(const Context& context, std::string& cursor) {
     const auto next_page = [&] {
       return database_.scan({.first = cursor,
                              .end = prefix_upper_bound(cursor.substr(0, 1)),
-                             .max_rows = kBlockSize,
+                             .max_rows = kBlockRows,
                              .max_bytes = kBlockSize});
     };
     GODWIT_TRY(std::vector<kv::Row> page, next_page());
