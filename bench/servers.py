@@ -40,9 +40,9 @@ from s3_lab import Cpu, Signer, markdown, peak_memory, share_of_busy_cores, wait
 SMALL, CLIENTS, LARGE_CLIENTS = 4096, 16, 4
 PAGE, FOLDERS, BATCH = 1000, 1000, 50_000
 REPEATED_READS = 3  # per key. A shorter turn would mostly measure the servers' background work.
-# Seconds after a turn that still count toward its CPU time, because servers keep working after
-# they respond.
-REST = 0.1
+# Servers keep working after they respond, so a turn lasts until they have used less than a twentieth
+# of a core for this many seconds. godwit begins its installs within 0.15 s.
+QUIET = 0.2
 MAX_MEMORY = 128  # MiB per node
 PEERS = {"MinIO": lab.minio, "Garage": lab.garage, "SeaweedFS": lab.seaweedfs}
 LAYOUTS = {"flat": lambda number: f"k{number:08}", "nested": lambda number: f"d{number % FOLDERS:03}/k{number:08}"}
@@ -68,12 +68,20 @@ def started(godwit, peers, **options):
         yield servers
 
 
+def wait_until_quiet(server):
+    for _ in range(50):
+        cpu = Cpu(server.pids)
+        time.sleep(QUIET)
+        if cpu.seconds_since() < QUIET / 20:
+            return
+
+
 def measure(server, work):
     """Runs `work`, which returns the number of its requests, its seconds and its p99."""
     before = Cpu(server.pids)
     count, seconds, p99 = work()
-    time.sleep(REST)
     server.settle()
+    wait_until_quiet(server)
     return Figures(before.seconds_since() / count, count / seconds, p99, max(map(peak_memory, server.pids)))
 
 
