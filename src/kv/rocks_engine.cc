@@ -29,7 +29,7 @@ constexpr Bytes kSpareBallast = 4 * kMiB;
 constexpr std::chrono::milliseconds kBallastCheckInterval{100};
 /// `reclaim_space` pauses for this multiple of its last duration.
 constexpr int kReclaimPauseFactor = 4;
-/// The row cache gets this part of the memory. A lookup in RocksDB costs twenty times as much.
+/// The row cache gets this part of the memory. A lookup in RocksDB costs 8,000 instructions.
 constexpr Bytes kRowCacheDivisor = 16;
 
 rocksdb::Slice slice(std::string_view text) { return {text.data(), text.size()}; }
