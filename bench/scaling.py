@@ -312,7 +312,7 @@ def fail_postgres_over(lab):
 
 ROWS = dict(enumerate((nodes, event_loops, statements, growth, takeovers, patroni), start=1))
 NOTES = {
-    4: "SQL fills the catalog with copies of one row, without objects or change feed rows. The CPU "
+    4: "SQL fills the catalog with copies of one row, without objects. The CPU "
        "time is that of godwit and PostgreSQL, with an empty row cache.",
     5: f"late_write_window is shortened to {LATE_WRITE_SECONDS} s. Writes are semi_sync to a second "
        "region. A shard is unaffected if it has no error and no stall of 1 s during the fault.",
