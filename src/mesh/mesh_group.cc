@@ -79,7 +79,7 @@ class MeshGroup::Write {
                               (error.outcome() == Outcome::unknown && !options_.expected);
       if (store == order.back() || !may_repeat || !stream_.is_unread() ||
           !may_succeed_elsewhere(error) || !context.check())
-        co_return fail(is_in_doubt_ ? Error(error).with(Outcome::unknown) : error);
+        co_return fail(is_in_doubt_ ? in_doubt(error) : error);
       store->check_soon();
       is_in_doubt_ |= error.outcome() == Outcome::unknown;
       // The first attempt may still take effect, and must then be no conflict.
@@ -90,6 +90,15 @@ class MeshGroup::Write {
   }
 
  private:
+  /// A client would take a refusal such as "there is no such upload" for a write without effect.
+  [[nodiscard]] static Error in_doubt(const Error& last) {
+    const bool is_refusal = last.code() == Code::not_found ||
+                            last.code() == Code::precondition_failed ||
+                            last.code() == Code::invalid_argument;
+    Error error = is_refusal ? Error(Code::unavailable, last.message()).caused_by(last) : last;
+    return std::move(error).with(Outcome::unknown);
+  }
+
   [[nodiscard]] bool is_buffered() const { return put_ == nullptr || put_->body->is_whole; }
   [[nodiscard]] bool is_leaderless() const {
     return set_.options().topology == Topology::leaderless;
