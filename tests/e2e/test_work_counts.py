@@ -90,12 +90,12 @@ def test_small_requests_keep_their_numbers_of_system_calls(gateway):
 
 
 @pytest.mark.release
-def test_small_requests_keep_their_numbers_of_instructions_and_allocations(build, godwit, tmp_path):
+def test_small_requests_keep_their_numbers_of_instructions_and_allocations(build, tmp_path):
     """The limits of the writes are above their targets (decision 89), and vary with the batches."""
     if build.name != "release":
         pytest.skip("the counts are those of the release build")
     limits = {"PUT": (620_000, 720), "HEAD": (105_000, 120), "GET": (210_000, 275), "DELETE": (540_000, 720)}
-    for method, profile in profile_requests(godwit, tmp_path, requests=800):
+    for method, profile in profile_requests(build / "godwit", tmp_path, requests=800):
         work, (instructions, allocations) = work_in(profile, 800), limits[method]
         assert instructions / 2 < work.instructions <= instructions, (method, work)
         assert allocations / 2 < work.allocations <= allocations, (method, work)
